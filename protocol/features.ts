@@ -83,7 +83,16 @@ export const LEVELS = [
       "activity",
     ],
   },
-  { level: 5, since: "0.5.0", features: [] },
+  {
+    level: 5,
+    since: "0.5.0",
+    features: [
+      /** The coordinator locks a key without fetching its value. */
+      "keyHeads",
+      /** The coordinator reports a step that exceeds one of its limits as the error of a request, and the sender sends the rest again. */
+      "stepRefusals",
+    ],
+  },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;

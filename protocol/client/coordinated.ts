@@ -27,3 +27,15 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 ): Request {
   return { ...request, isCoordinated: true };
 }
+
+/**
+ * The coordinator's batches, and the pipelines that nodes send to it, end at this weight. A larger batch would lock keys for steps that do not
+ * fit into its log record.
+ */
+export const BATCH_WEIGHT_MAX = 512 * 1024;
+const KEY_WEIGHT = 80;
+
+/** About the size of the log record of steps with so many bytes and declared keys. */
+export function weightOf(bytes: number, keys: number): number {
+  return bytes + KEY_WEIGHT * keys;
+}

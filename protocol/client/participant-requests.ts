@@ -21,28 +21,38 @@ import {
 import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 
 const PLACE = { shard: SHARD, keyspace: orNil(KEYSPACE) };
+const TOKENS = listOf(TEXT, ITEMS_MAX, "tokens");
+/** For each token, whether it is valid. */
+const UNCHANGED = listOf(BOOL, ITEMS_MAX, "tokens");
 
 /** Something that a batch needs from a shard. */
 export type Need = ValueOf<typeof NEED>;
 const NEED = unionOf("the need", {
   /** Locks a key, returns its entry, and checks tokens of WATCH. */
-  key: { ...PLACE, key: KEY, tokens: listOf(TEXT, ITEMS_MAX, "tokens") },
+  key: { ...PLACE, key: KEY, tokens: TOKENS },
   /** Locks all keys of the keyspace in the shard. */
   shard: PLACE,
   /** A page of a collection whose key is locked, and has this hash. */
   page: { ...PLACE, lockHash: UINT, id: UINT, page: UINT },
   /** Up to `limit` keys from `start` on that are alive at the log time `nowMs`. The shard must be locked. */
   scan: { ...PLACE, start: KEY, limit: UINT, keysOnly: BOOL, nowMs: UINT },
+  /** Like `key`, but without the value of a string and without the pages of a collection. */
+  head: { ...PLACE, key: KEY, tokens: TOKENS },
 });
 
-/** What a shard returns for a `Need` of the same kind. */
+export type KeyNeed = Extract<Need, { kind: "key" | "head" }>;
+
+export function isKeyNeed(need: Need): need is KeyNeed {
+  return need.kind === "key" || need.kind === "head";
+}
+
+/** What a shard returns for a `Need` of the same kind. The result of a `head` is a `key` unless the key holds a string. */
 export type Found = ValueOf<typeof FOUND>;
 export const FOUND = unionOf("the result", {
   key: {
     /** It may have expired. */
     entry: orNil(tupleOf({ value: BYTES, expiresAt: UINT, revision: UINT, isCollection: BOOL })),
-    /** For each token. */
-    unchanged: listOf(BOOL, ITEMS_MAX, "tokens"),
+    unchanged: UNCHANGED,
     /** Pages of the key's collection that commands are likely to need, each after its parent. */
     pages: listOf(tupleOf({ page: UINT, value: BYTES }), ITEMS_MAX, "pages"),
   },
@@ -56,6 +66,7 @@ export const FOUND = unionOf("the result", {
     ),
     more: BOOL,
   },
+  head: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
 });
 
 /**

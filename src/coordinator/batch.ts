@@ -1,4 +1,5 @@
 import type { KeyWait, Need } from "../../protocol/client/participant-requests.ts";
+import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
@@ -9,8 +10,9 @@ import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.t
 import { FETCHED_BYTES_MAX, FetchedKeys } from "./fetched-keys.ts";
 import { Fetcher } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
-import { pause } from "./participants.ts";
-import type { PendingRequest } from "./request-queue.ts";
+import { guessesAfter } from "./key-search.ts";
+import { pause, shardsOf } from "./participants.ts";
+import { hasSeveralSteps, PATIENCE, type PendingRequest, type RequestQueue } from "./request-queue.ts";
 import { Runs } from "./runs.ts";
 
 export interface BatchContext {
@@ -20,18 +22,21 @@ export interface BatchContext {
   readonly finisher: Pick<Finisher, "behindSinceMs">;
   readonly keptPages: KeptPages;
   readonly stats: CoordinatorStats;
+  readonly queue: Pick<RequestQueue, "length">;
   /** Whether this node has ceased to be the coordinator. */
   readonly isOver: () => boolean;
 }
 
 /** After this many rounds, a batch commits what it has, so that one request cannot delay the others for long. */
 const SHARED_ROUNDS_MAX = 8;
-/** How many unfetched keys a run of the first round may read. It doubles with each round. */
-const GUESSES_MAX = 1000;
 /** The runs pause after this time, so that other clients get their turn. */
 const SLICE_MS = 5;
 /** A round starts no further run after this share of the time for which other requests wait for the locks of the batch. */
 const ROUND_SHARE = 1 / 10;
+/** A batch starts no round that would end after this share of that time, if requests wait for the next batch. */
+const TURN_SHARE = 2 / 5;
+/** The same if none do. Others may still wait for its locks. */
+const UNCONTESTED_TURN_SHARE = 4 / 5;
 
 /**
  * Brings a batch to the point where it can be committed: its requests have run in order, and all that they have used is locked.
@@ -39,6 +44,8 @@ const ROUND_SHARE = 1 / 10;
  * Scripts compute keys, and commands find the pages of a collection only as they descend. So the batch works in rounds. It runs the
  * requests on what it has, fetches what they have missed, and runs them again from the first one that the new data affects. A guess that
  * a key is missing is often right, as for a key that a script creates, and then the run stands.
+ *
+ * A step that needs many rounds continues in batches of its own, which take turns with those of the other requests.
  */
 export class Batch {
   readonly runs: Runs;
@@ -76,25 +83,49 @@ export class Batch {
   /** Afterwards each request has a valid run or is postponed. */
   async prepare(): Promise<void> {
     const { deps, isOver } = this.#context;
+    const { clock } = deps.env;
     const { runs } = this;
-    const endMs = deps.env.clock.nowMs() + deps.timings.waitMs;
-    await this.#fetch(this.#requests.map(({ declared }) => declared));
+    const startedMs = clock.nowMs();
+    const isShared = this.#requests.length > 1 || hasSeveralSteps(this.#requests[0]!);
+    await this.#fetch(this.#requests.map(({ declared, search }) => declared.concat(search.found)));
     this.#setTime();
     for (let round = 1; !isOver(); round++) {
-      await this.#runRemaining(GUESSES_MAX * 2 ** (round - 1));
-      await this.#fetch(runs.list.map(({ misses }) => [...misses.guesses.values(), ...misses.others]));
-      // A reader may have seen such a key expired, and the batch may have seen what that reader has written since.
-      if (this.fetcher.timeMs > runs.nowMs && this.#keys.expiresUntil(this.fetcher.timeMs)) this.#setTime();
-      const unconfirmed = runs.list.findIndex(({ misses }) => !this.#keys.confirms(misses));
-      if (unconfirmed >= 0) runs.truncate(unconfirmed);
+      const roundStartedMs = clock.nowMs();
+      await this.#runRemaining(guessesAfter(isShared ? round - 1 : (this.#requests[0]?.search.rounds ?? 0)));
+      const firstRun = runs.list[0];
+      await this.#fetchMisses();
       if (runs.list.length === this.#requests.length) return;
-      if (this.#requests[0]!.isAlone) this.#limitStep(endMs);
-      else if (round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX) {
-        if (runs.list.length === 0) this.#requests[0]!.isAlone = true;
-        break;
-      }
+      const nowMs = clock.nowMs();
+      const roundMs = nowMs - roundStartedMs;
+      const first = this.#requests[0]!;
+      const found = firstRun?.pending === first ? [...firstRun.misses.guesses.values()] : [];
+      if (runs.list.length === 0) first.search.addRound(roundMs, found);
+      const isTurnOver = nowMs + roundMs - startedMs >= this.#turnMs(isShared);
+      if (!isShared) this.#limitStep(first, roundMs);
+      // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or scans.
+      const ends = isShared
+        ? isTurnOver || round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX
+        : isTurnOver && found.length > 0 && this.#keys.exhausted === undefined;
+      if (!ends) continue;
+      first.isAlone ||= runs.list.length === 0;
+      break;
     }
     this.#postponeRemaining();
+  }
+
+  #turnMs(isShared: boolean): number {
+    const { deps, queue } = this.#context;
+    return deps.timings.waitMs * (isShared || queue.length > 0 ? TURN_SHARE : UNCONTESTED_TURN_SHARE);
+  }
+
+  /** Fetches what the runs have missed, and discards the runs from the first one that the new data affects. */
+  async #fetchMisses(): Promise<void> {
+    const { runs } = this;
+    await this.#fetch(runs.list.map(({ misses }) => [...misses.guesses.values(), ...misses.others]));
+    // A reader may have seen such a key expired, and the batch may have seen what that reader has written since.
+    if (this.fetcher.timeMs > runs.nowMs && this.#keys.expiresUntil(this.fetcher.timeMs)) this.#setTime();
+    const unconfirmed = runs.list.findIndex(({ misses }) => !this.#keys.confirms(misses));
+    if (unconfirmed >= 0) runs.truncate(unconfirmed);
   }
 
   /** The time stays fixed while it can, because a script may derive the names of keys from it. */
@@ -126,17 +157,20 @@ export class Batch {
   async #fetch(needsByRequest: readonly (readonly Need[])[]): Promise<void> {
     const { finisher, stats } = this.#context;
     const keys = this.#keys;
-    const isBehind = ({ shard }: Need): boolean => finisher.behindSinceMs(shard) !== undefined;
-    const missing = needsByRequest.map((needs) => needs.filter((need) => !keys.has(need)));
-    const behind = missing.map((needs) => needs.find(isBehind));
+    const isBehind = (shard: ShardId): boolean => finisher.behindSinceMs(shard) !== undefined;
+    const missing =
+      keys.bytes === 0
+        ? needsByRequest
+        : needsByRequest.map((needs) => needs.filter((need) => !keys.has(need)));
+    const behind = missing.map((needs) => shardsOf(needs).find(isBehind));
     const wanted = missing.filter((_, index) => behind[index] === undefined).flat();
     if (wanted.length > 0) {
       stats.rounds++;
-      await this.fetcher.fetch([...wanted, ...keys.readAhead(wanted)]);
+      await this.fetcher.fetch(wanted.concat(keys.readAhead(wanted)));
     }
     for (let index = missing.length - 1; index >= 0; index--) {
       const silent = missing[index]!.find((need) => this.fetcher.silent.has(need.shard) && !keys.has(need));
-      const awaited = (behind[index] ?? silent)?.shard;
+      const awaited = behind[index] ?? silent?.shard;
       if (awaited === undefined) continue;
       const pending = this.#requests.splice(index, 1)[0]!;
       pending.awaited = awaited;
@@ -147,12 +181,14 @@ export class Batch {
   }
 
   /** Makes the next run of a step fail if it needs more although it has reached a limit. */
-  #limitStep(endMs: number): void {
+  #limitStep({ search, startedMs }: PendingRequest, roundMs: number): void {
     const { env, timings } = this.#context.deps;
+    // A further round would need a run after it, and the request may have waited for other batches.
+    const isLate = env.clock.nowMs() + 2 * roundMs >= startedMs + PATIENCE * timings.waitMs;
     const advice = "nothing was changed. Divide the work, or give its keys the same {hash tag}";
     if (this.#keys.bytes > FETCHED_BYTES_MAX)
       this.#keys.exhausted = `a step across Raft groups may read at most ${FETCHED_BYTES_MAX} bytes; ${advice}`;
-    else if (env.clock.nowMs() >= endMs)
+    else if (search.spentMs >= timings.waitMs || isLate)
       this.#keys.exhausted = `a step across Raft groups must find its keys within ${timings.waitMs} ms; ${advice}`;
   }
 

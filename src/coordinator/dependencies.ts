@@ -1,5 +1,6 @@
 import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import type { Features } from "../../protocol/features.ts";
 import type { GroupId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
@@ -21,6 +22,7 @@ export interface CoordinatorDependencies {
   /** Sends a request to the leader of its shard, and retries it for a while if the leader changes. */
   readonly send: (request: ParticipantRequest, sink: ReplySink) => void;
   readonly runner: CommandRunner;
+  readonly features: Features;
   readonly timings: {
     /** After this long without a response from a group, the requests that do not need it go ahead. */
     readonly silentMs: number;

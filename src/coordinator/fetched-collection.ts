@@ -1,4 +1,4 @@
-import type { Need } from "../../protocol/client/participant-requests.ts";
+import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
 import { lockHashOf } from "../../protocol/log/batch-commands.ts";
 import { headerBytesOf, pageBytesOf, usageOf } from "../data/collection-header.ts";
 import { type PageReference, referencesIn } from "../data/tree/references.ts";
@@ -27,7 +27,7 @@ export class FetchedCollection {
   readonly #metadata: Uint8Array;
   #rounds = 0;
 
-  constructor({ shard, keyspace, key }: Extract<Need, { kind: "key" }>, metadata: Uint8Array) {
+  constructor({ shard, keyspace, key }: KeyNeed, metadata: Uint8Array) {
     const usage = usageOf(metadata);
     this.bytes = pageBytesOf(usage);
     this.#place = { kind: "page", shard, keyspace, lockHash: lockHashOf(key), id: usage.id };

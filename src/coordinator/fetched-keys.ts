@@ -1,4 +1,9 @@
-import type { Found, Need } from "../../protocol/client/participant-requests.ts";
+import {
+  type Found,
+  isKeyNeed,
+  type KeyNeed,
+  type Need,
+} from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
@@ -20,7 +25,7 @@ interface FetchedKey {
   /** It may have expired. */
   readonly entry: KeyEntry | undefined;
   /** The tokens of WATCH that were valid when the key was locked. */
-  readonly validTokens: readonly string[];
+  readonly validTokens: ReadonlySet<string> | undefined;
   /** How often the time of the batch had been set when the key was fetched. */
   readonly timeChanges: number;
 }
@@ -28,16 +33,43 @@ interface FetchedKey {
 /** The most bytes that a batch may fetch. */
 export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
-const ITEM_BYTES = 128;
+export const ITEM_BYTES = 128;
+/** Once a batch has fetched this much, it fetches a string only after a run has missed it. */
+const EAGER_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * The fields of a hash stop counting for `expiresUntil` once the time was set this often after its fetch. They may expire every
  * millisecond, and a step whose keys or scans depend on the time would then never end.
  */
 const FIELD_TIME_CHANGES_MAX = 4;
 
+/** A locked string whose value was not fetched. Reading the value is a miss. */
+class KeyHead implements KeyEntry {
+  readonly isCollection = false;
+  readonly lacksValue = true;
+  readonly expiresAt: number;
+  readonly revision: number;
+  readonly #need: KeyNeed;
+  readonly #miss: (need: Need) => never;
+
+  constructor(need: KeyNeed, found: Extract<Found, { kind: "head" }>, miss: (need: Need) => never) {
+    this.expiresAt = found.expiresAt;
+    this.revision = found.revision;
+    this.#need = need;
+    this.#miss = miss;
+  }
+
+  get needOfValue(): Need {
+    return { ...this.#need, kind: "key", tokens: [] };
+  }
+
+  get value(): Uint8Array {
+    return this.#miss(this.needOfValue);
+  }
+}
+
 /**
  * The locked keys of a batch, below the overlay of its writes. Commands cannot wait for the network, so each read returns at once:
- * an unfetched key counts as missing, and an unfetched page or scan fails. `misses` records both, and the batch then fetches them.
+ * an unfetched key counts as missing, and an unfetched value, page or scan fails. `misses` records both, and the batch then fetches them.
  */
 export class FetchedKeys implements StoredKeys {
   readonly spansGroups = true;
@@ -54,8 +86,11 @@ export class FetchedKeys implements StoredKeys {
   /** The time of the batch, for scans. */
   #nowMs = 0;
   #timeChanges = 0;
-  /** How many rounds have missed pages. */
+  /** How many rounds have missed pages, and values. */
   #pageRounds = 0;
+  #valueRounds = 0;
+  #hasHeads = false;
+  readonly #miss = (need: Need): never => this.#missing().fail(need);
   readonly #keys = new Map<string, FetchedKey>();
   readonly #collections = new Map<string, FetchedCollection>();
   readonly #scans = new Map<string, FetchedScans>();
@@ -87,8 +122,12 @@ export class FetchedKeys implements StoredKeys {
 
   has(need: Need): boolean {
     switch (need.kind) {
-      case "key":
+      case "head":
         return this.#keys.has(nameOf(need, need.key));
+      case "key": {
+        const fetched = this.#keys.get(nameOf(need, need.key));
+        return fetched !== undefined && !fetched.entry?.lacksValue;
+      }
       case "shard":
         return this.#lockedShards.has(positionOf(need.shard, need.keyspace));
       case "page":
@@ -106,11 +145,21 @@ export class FetchedKeys implements StoredKeys {
     return true;
   }
 
+  /** What to ask a participant for. */
+  orHead(need: Need): Need {
+    const isDeferred =
+      this.bytes > EAGER_BYTES_MAX && need.kind === "key" && !this.#keys.has(nameOf(need, need.key));
+    return isDeferred ? { ...need, kind: "head" } : need;
+  }
+
   /** Keeps the bytes of `found`. */
   add(need: Need, found: Found): void {
+    if (isKeyNeed(need) && (found.kind === "key" || found.kind === "head")) {
+      this.#addKey(need, found);
+      return;
+    }
     this.bytes += ITEM_BYTES;
-    if (need.kind === "key" && found.kind === "key") this.#addKey(need, found);
-    else if (need.kind === "page" && found.kind === "page")
+    if (need.kind === "page" && found.kind === "page")
       this.#addPage(this.#collectionOf(need, need.id), need.page, found.value);
     else if (need.kind === "scan" && found.kind === "scan") {
       this.#scansOf(need, need.keysOnly).add(need.start, found);
@@ -118,8 +167,21 @@ export class FetchedKeys implements StoredKeys {
     } else this.#lockedShards.add(positionOf(need.shard, need.keyspace));
   }
 
-  /** Further pages to fetch with those among `needs`. */
-  readAhead(needs: readonly Need[]): Need[] {
+  /** Further values and pages to fetch with those that the runs have missed. */
+  readAhead(missed: readonly Need[]): Need[] {
+    return [...this.#valuesAhead(missed), ...this.#pagesAhead(missed)];
+  }
+
+  /** A run ends at the first value that it misses. So the second round with such a miss fetches all values. */
+  #valuesAhead(missed: readonly Need[]): Need[] {
+    const isValue = (need: Need): boolean => need.kind === "key" && this.#keys.has(nameOf(need, need.key));
+    if (!this.#hasHeads || !missed.some(isValue) || this.#valueRounds++ === 0) return [];
+    return [...this.#keys.values()].flatMap(({ entry }) =>
+      entry instanceof KeyHead ? entry.needOfValue : [],
+    );
+  }
+
+  #pagesAhead(needs: readonly Need[]): Need[] {
     const pages = needs.filter((need) => need.kind === "page");
     if (pages.length === 0 || this.bytes > FETCHED_BYTES_MAX / 2) return [];
     const neighbors = [...Map.groupBy(pages, (need) => this.#collectionOf(need, need.id))].flatMap(
@@ -137,7 +199,7 @@ export class FetchedKeys implements StoredKeys {
 
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
     const collection = this.#collectionOf({ shard, keyspace }, id);
-    return collection.pages.get(page) ?? this.#missing().fail(collection.needOf(page));
+    return collection.pages.get(page) ?? this.#miss(collection.needOf(page));
   }
 
   readonly findPage = this.getPage;
@@ -170,7 +232,7 @@ export class FetchedKeys implements StoredKeys {
   ): boolean {
     const fetched = this.#keys.get(nameOf({ shard, keyspace }, key));
     const hasExpiredSince = fetched?.entry !== undefined && !exists && token.startsWith("+");
-    return fetched?.validTokens.includes(token) === true && !hasExpiredSince;
+    return fetched?.validTokens?.has(token) === true && !hasExpiredSince;
   }
 
   #missing(): Misses {
@@ -178,21 +240,23 @@ export class FetchedKeys implements StoredKeys {
     return this.misses;
   }
 
-  #addKey(
-    need: Extract<Need, { kind: "key" }>,
-    { entry, unchanged, pages }: Extract<Found, { kind: "key" }>,
-  ): void {
-    this.#keys.set(nameOf(need, need.key), {
-      entry,
-      validTokens: need.tokens.filter((_, index) => unchanged[index]),
-      timeChanges: this.#timeChanges,
-    });
-    this.bytes += need.key.length + (entry?.value.length ?? 0);
-    const id = entry?.isCollection ? usageOf(entry.value).id : 0;
+  #addKey(need: KeyNeed, found: Extract<Found, { kind: "key" | "head" }>): void {
+    const name = nameOf(need, need.key);
+    const head = this.#keys.get(name);
+    const entry = found.kind === "key" ? found.entry : new KeyHead(need, found, this.#miss);
+    const { tokens } = need;
+    const validTokens =
+      tokens.length === 0 ? head?.validTokens : new Set(tokens.filter((_, index) => found.unchanged[index]));
+    this.#keys.set(name, { entry, validTokens, timeChanges: this.#timeChanges });
+    if (head === undefined) this.bytes += ITEM_BYTES + need.key.length;
+    this.#hasHeads ||= found.kind === "head";
+    if (found.kind === "head" || entry === undefined) return;
+    this.bytes += entry.value.length;
+    const id = entry.isCollection ? usageOf(entry.value).id : 0;
     if (id === 0) return;
-    const collection = new FetchedCollection(need, entry!.value);
+    const collection = new FetchedCollection(need, entry.value);
     this.#collections.set(`${positionOf(need.shard, need.keyspace)} ${id}`, collection);
-    for (const { page, value } of pages) this.#addPage(collection, page, value);
+    for (const { page, value } of found.pages) this.#addPage(collection, page, value);
   }
 
   #addPage({ pages }: FetchedCollection, page: number, value: Uint8Array): void {

@@ -1,7 +1,8 @@
 import { CborReader } from "../../protocol/cbor.ts";
-import { FOUND, type Need } from "../../protocol/client/participant-requests.ts";
+import { FOUND, isKeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
+import type { Work } from "../data/work-meter.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { FETCHED_BYTES_MAX, type FetchedKeys, nameOf } from "./fetched-keys.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
@@ -35,7 +36,18 @@ export class Fetcher {
 
   /** Adds the results to the batch's `FetchedKeys`. It skips the needs of silent shards, and stops reading at the batch's size limit. */
   async fetch(needs: readonly Need[]): Promise<void> {
-    await this.#fetchAll(withoutDuplicates(needs), this.#deps.env.clock.nowMs());
+    const { env, host } = this.#deps;
+    const parts = byGroup(this.#deps, withoutDuplicates(needs, host.budget.work), ({ shard }) => shard);
+    await Promise.all(
+      parts.map(async (part) => {
+        for (let start = 0; start < part.length; ) {
+          const request = requestAt(part, start);
+          start += request.length;
+          await this.#fetchAll(request, env.clock.nowMs());
+          if (request.some(({ shard }) => this.silent.has(shard))) return this.#giveUp(part.slice(start));
+        }
+      }),
+    );
   }
 
   /** `progressMs`: when these needs last made progress. `isRetry`: an attempt has failed since. */
@@ -52,8 +64,9 @@ export class Fetcher {
   }
 
   async #fetchFromGroup(needs: readonly Need[], progressMs: number, isRetry: boolean): Promise<void> {
-    const { clock } = this.#deps.env;
-    const sent = firstRequestOf(needs);
+    const { env, features } = this.#deps;
+    const { clock } = env;
+    const sent = features.isActive("keyHeads") ? needs.map((need) => this.#keys.orHead(need)) : needs;
     for (const { shard } of sent) this.shards.add(shard);
     const request = { kind: "lockKeys", shard: sent[0]!.shard, id: this.#id, needs: sent } as const;
     // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the coordinator's own work.
@@ -61,23 +74,26 @@ export class Fetcher {
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
-    if (clock.nowMs() - progressMs >= this.#silentMs) {
-      for (const { shard } of rest) {
-        this.shards.add(shard);
-        this.silent.add(shard);
-      }
-      return;
-    }
+    if (clock.nowMs() - progressMs >= this.#silentMs) return this.#giveUp(rest);
     // A group declines while it holds the locks of the previous batch. It has usually finished that batch by the time of its response, so
     // the first retry needs no pause.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
   }
 
+  #giveUp(needs: readonly Need[]): void {
+    for (const { shard } of needs) {
+      this.shards.add(shard);
+      this.silent.add(shard);
+    }
+  }
+
   /** Stores the results of a response, and returns the needs that it leaves unanswered. */
   #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
+    const { work } = this.#deps.host.budget;
     this.timeMs = Math.max(this.timeMs, response.uint());
     return needs.filter((need) => {
+      work.charge();
       if (response.remaining === 0 || response.takeNil()) return true;
       this.#keys.add(need, FOUND.decode(response));
       return false;
@@ -85,30 +101,40 @@ export class Fetcher {
   }
 }
 
-function firstRequestOf(needs: readonly Need[]): readonly Need[] {
-  let count = 0;
-  for (let bytes = 0; count < Math.min(needs.length, NEEDS_MAX) && bytes < KEY_BYTES_MAX; count++) {
-    const need = needs[count]!;
-    bytes += need.kind === "key" ? need.key.length : need.kind === "scan" ? need.start.length : 0;
+/** The needs from `start` on that fit into one request. */
+function requestAt(needs: readonly Need[], start: number): readonly Need[] {
+  let end = start;
+  for (let bytes = 0; end < Math.min(needs.length, start + NEEDS_MAX) && bytes < KEY_BYTES_MAX; end++) {
+    const need = needs[end]!;
+    bytes += isKeyNeed(need) ? need.key.length : need.kind === "scan" ? need.start.length : 0;
   }
-  return needs.slice(0, count);
+  return needs.slice(start, end);
 }
 
-/** Removes repeated needs, and keeps the order of their first occurrences. A key gets the WATCH tokens of all its needs. */
-function withoutDuplicates(needs: readonly Need[]): readonly Need[] {
+/**
+ * Removes repeated needs, and keeps the order of their first occurrences. A key gets the WATCH tokens of all its needs, and its value if any
+ * of them asks for that.
+ */
+function withoutDuplicates(needs: readonly Need[], work: Work): Iterable<Need> {
   const byName = new Map<string, Need>();
+  const tokensOf = new Map<string, string[]>();
   for (const need of needs) {
+    work.charge();
     const name = nameOfNeed(need);
     const known = byName.get(name);
     if (known === undefined) byName.set(name, need);
-    else if (known.kind === "key" && need.kind === "key" && need.tokens.length > 0)
-      byName.set(name, { ...known, tokens: [...known.tokens, ...need.tokens] });
+    else if (isKeyNeed(known) && isKeyNeed(need)) {
+      const tokens = tokensOf.get(name) ?? [...known.tokens];
+      tokens.push(...need.tokens);
+      tokensOf.set(name, tokens);
+      byName.set(name, { ...(need.kind === "key" ? need : known), tokens });
+    }
   }
-  return [...byName.values()];
+  return byName.values();
 }
 
 function nameOfNeed(need: Need): string {
-  if (need.kind === "key") return nameOf(need, need.key);
+  if (isKeyNeed(need)) return nameOf(need, need.key);
   if (need.kind === "scan") return `scan ${need.keysOnly} ${nameOf(need, need.start)}`;
   return `${need.kind} ${need.shard} ${need.keyspace} ${need.kind === "page" ? `${need.id} ${need.page}` : ""}`;
 }

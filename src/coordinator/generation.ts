@@ -72,8 +72,9 @@ export class Generation {
     this.#deps = deps;
     this.#machine = machine;
     this.#waits = waits;
-    this.#context = { deps, replica, machine, finisher, keptPages, stats, isOver: () => this.#isOver };
-    this.#queue = new RequestQueue(deps, finisher);
+    const queue = new RequestQueue(deps, finisher);
+    this.#context = { deps, replica, machine, finisher, keptPages, stats, queue, isOver: () => this.#isOver };
+    this.#queue = queue;
     this.#serve().catch(deps.fail);
   }
 

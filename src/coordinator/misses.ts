@@ -1,4 +1,4 @@
-import type { Need } from "../../protocol/client/participant-requests.ts";
+import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
 
 /** A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the first ones can be caught. */
@@ -8,8 +8,8 @@ const NOT_FETCHED = "the coordinator has not fetched the data yet";
 /** What one run of a request has used although the batch had not fetched it. */
 export class Misses {
   /** By the name of a key: the run has taken it for missing. */
-  readonly guesses = new Map<string, Extract<Need, { kind: "key" }>>();
-  /** Pages, scans and the locks of whole shards. */
+  readonly guesses = new Map<string, KeyNeed>();
+  /** Values, pages, scans and the locks of whole shards. */
   readonly others: Need[] = [];
   #guessesLeft: number;
   #errors = 0;
@@ -24,7 +24,7 @@ export class Misses {
     return this.#errors > 0;
   }
 
-  guess(name: string, need: Extract<Need, { kind: "key" }>): void {
+  guess(name: string, need: KeyNeed): void {
     this.guesses.set(name, need);
     if (--this.#guessesLeft < 0) this.fail();
   }

@@ -1,10 +1,17 @@
-import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import type { Need, ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 
 /** The pause before a request that has achieved nothing is sent again. */
 export const RETRY_MS = 20;
+
+/** The distinct shards of the needs. */
+export function shardsOf(needs: readonly Need[]): ShardId[] {
+  const shards = new Set<ShardId>();
+  for (const { shard } of needs) shards.add(shard);
+  return [...shards];
+}
 
 /** Divides items by the group of their shard, and keeps their order. */
 export function byGroup<Item>(

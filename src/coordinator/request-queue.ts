@@ -1,5 +1,10 @@
-import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
-import { pipelineOf } from "../../protocol/client/local-pipeline.ts";
+import {
+  type AtomicRequest,
+  BATCH_WEIGHT_MAX,
+  COORDINATOR_SHARD,
+  weightOf,
+} from "../../protocol/client/coordinated.ts";
+import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
 import type { Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
@@ -16,6 +21,8 @@ import { withoutPop } from "../shard/locks/waiting-writes.ts";
 import type { GroupSessions } from "../shard/state/group-sessions.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
+import { KeySearch } from "./key-search.ts";
+import { shardsOf } from "./participants.ts";
 
 /** A request from its arrival at the coordinator to its response. */
 export interface PendingRequest {
@@ -28,8 +35,10 @@ export interface PendingRequest {
   readonly bytes: number;
   /** For the random numbers of its commands. */
   readonly seed: number;
-  /** The keys that it names. */
+  /** The keys that it names, and their shards. */
   declared: readonly Need[];
+  shards: readonly ShardId[];
+  search: KeySearch;
   /** The response of the session, if this is a retry. */
   remembered: WriteResponse | undefined;
   /** A shard that the request needs, and that did not respond in an earlier batch. */
@@ -40,11 +49,15 @@ export interface PendingRequest {
   isAlone: boolean;
 }
 
-/** A batch ends with the request that reaches one of these limits. */
+/**
+ * A request waits this many times `waitMs` for its turn, which is just below the request timeout. So it outlasts a step that searches for
+ * its keys until `waitMs`.
+ */
+export const PATIENCE = 1.8;
 const BATCH_REQUESTS_MAX = 256;
-const BATCH_BYTES_MAX = 1024 * 1024;
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 
+const NO_TOKENS: readonly string[] = [];
 const OVERLOADED = errorResponse(
   "OVERLOADED",
   "too many requests across groups are waiting for the coordinator; try again later",
@@ -54,12 +67,18 @@ const NOT_EXECUTED = errorResponse(
   "the coordinator could not execute the request in time; nothing was done",
 );
 
-/** The requests that wait for a batch. Those that need an unavailable group let the others pass. */
+export function hasSeveralSteps({ request }: PendingRequest): boolean {
+  return ((request as LocalCall).pipeline?.steps.length ?? 1) > 1;
+}
+
+/** The requests that wait for a batch. Those that need an unavailable group let the others pass, and slow steps take turns with them. */
 export class RequestQueue {
   readonly #deps: CoordinatorDependencies;
   readonly #finisher: Pick<Finisher, "behindSinceMs">;
   #requests: PendingRequest[] = [];
   #bytes = 0;
+  /** Whether a slow step has had the last batch. */
+  #prefersShared = false;
 
   constructor(deps: CoordinatorDependencies, finisher: Pick<Finisher, "behindSinceMs">) {
     this.#deps = deps;
@@ -72,7 +91,7 @@ export class RequestQueue {
 
   /** Throws `ProtocolError` for malformed commands. */
   add(received: AtomicRequest, sink: ReplySink, requestId: number): void {
-    const { env, shards, waitingRequestsMax } = this.#deps;
+    const { env, waitingRequestsMax } = this.#deps;
     if (this.length >= waitingRequestsMax || this.#bytes >= QUEUED_BYTES_MAX) {
       sink.reply(requestId, OVERLOADED);
       return;
@@ -83,13 +102,7 @@ export class RequestQueue {
       "isPipeline" in received && received.isPipeline
         ? { ...received, pipeline: pipelineOf(received) }
         : received;
-    const { keyspace } = request;
-    const declared = this.#keysOf(request)
-      .filter(({ key }) => key.length <= KEY_BYTES_MAX)
-      .map(({ key, token }): Need => {
-        const shard = shardOfSlot(slotOf(key), shards());
-        return { kind: "key", shard, keyspace, key, tokens: token === undefined ? [] : [token] };
-      });
+    const declared = this.#needsOf(request);
     this.#bytes += bytes;
     this.#requests.push({
       request,
@@ -100,6 +113,8 @@ export class RequestQueue {
       bytes,
       seed: env.random.below(2 ** 32),
       declared,
+      shards: shardsOf(declared),
+      search: new KeySearch(),
       remembered: undefined,
       awaited: undefined,
       delays: 0,
@@ -110,26 +125,40 @@ export class RequestQueue {
   /** Returns requests that a batch has not executed. They keep their place. */
   putBack(requests: readonly PendingRequest[]): void {
     if (requests.length === 0) return;
-    for (const { bytes } of requests) this.#bytes += bytes;
+    for (const pending of requests) {
+      this.#bytes += pending.bytes;
+      this.#prefersShared ||= pending.isAlone;
+      if (pending.isAlone && hasSeveralSteps(pending)) this.#keepFirstStep(pending);
+    }
     this.#requests = [...requests, ...this.#requests].sort((a, b) => a.startedMs - b.startedMs);
   }
 
   /** The requests of the next batch. `sessions` must hold the responses of all earlier batches. */
   take(sessions: GroupSessions): PendingRequest[] {
+    const shared = this.#prefersShared ? this.#take(sessions, false) : [];
+    const taken = shared.length > 0 ? shared : this.#take(sessions, true);
+    if (taken.length > 0) this.#prefersShared = taken[0]!.isAlone;
+    return taken;
+  }
+
+  /** A batch ends with the request that reaches one of its limits. */
+  #take(sessions: GroupSessions, admitsAlone: boolean): PendingRequest[] {
     const taken: PendingRequest[] = [];
     const stamps = new Set<string>();
-    let bytes = 0;
+    let weight = 0;
     this.#remove((pending) => {
       const { stamp } = pending;
-      if (taken.length >= BATCH_REQUESTS_MAX || bytes >= BATCH_BYTES_MAX) return false;
-      if (taken.length > 0 && (taken[0]!.isAlone || pending.isAlone)) return false;
+      if (taken.length >= BATCH_REQUESTS_MAX || weight >= BATCH_WEIGHT_MAX) return false;
+      if (taken[0]?.isAlone || (pending.isAlone && (taken.length > 0 || !admitsAlone))) return false;
       // A second attempt waits for the next batch, and then finds the response of the first.
       const name = `${stamp.session} ${stamp.sequence}`;
       if (stamp.session !== 0 && stamps.has(name)) return false;
       pending.remembered = sessions.of(COORDINATOR_SHARD).lookup(stamp);
       if (pending.remembered !== undefined) {
         pending.declared = [];
-        bytes += pending.remembered.kind === "value" ? (pending.remembered.value?.length ?? 0) : 0;
+        pending.shards = [];
+        pending.search = new KeySearch();
+        weight += pending.remembered.kind === "value" ? (pending.remembered.value?.length ?? 0) : 0;
       } else {
         const behind = this.#behindOf(pending);
         pending.awaited ??= behind?.shard;
@@ -139,7 +168,7 @@ export class RequestQueue {
           pending.request = withoutPop(pending.request);
       }
       stamps.add(name);
-      bytes += pending.bytes;
+      weight += weightOf(pending.bytes, pending.declared.length);
       taken.push(pending);
       return true;
     });
@@ -149,11 +178,12 @@ export class RequestQueue {
   /** Fails the requests that have waited too long, and at once those whose group has been unavailable for that long. */
   expire(): void {
     const { env, groupOf, timings } = this.#deps;
-    const beforeMs = env.clock.nowMs() - timings.waitMs;
+    const nowMs = env.clock.nowMs();
     const failed: (readonly [PendingRequest, ErrorResponse])[] = [];
     this.#remove((pending) => {
       const behind = this.#behindOf(pending);
-      if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= beforeMs) return false;
+      const waitMs = behind === undefined ? PATIENCE * timings.waitMs : timings.waitMs;
+      if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= nowMs - waitMs) return false;
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
       failed.push([pending, group === undefined ? NOT_EXECUTED : errorResponse("BLOCKED", message)]);
@@ -178,20 +208,52 @@ export class RequestQueue {
 
   #behindOf({
     awaited,
-    declared,
+    shards,
   }: PendingRequest): { readonly shard: ShardId; readonly sinceMs: number } | undefined {
-    for (const shard of new Set([
-      ...(awaited === undefined ? [] : [awaited]),
-      ...declared.map((need) => need.shard),
-    ])) {
+    for (const shard of awaited === undefined ? shards : [awaited, ...shards]) {
       const sinceMs = this.#finisher.behindSinceMs(shard);
       if (sinceMs !== undefined) return { shard, sinceMs };
     }
     return undefined;
   }
 
+  /** The sender repeats the other steps in a new request. */
+  #keepFirstStep(pending: PendingRequest): void {
+    const request = pending.request as LocalCall;
+    const narrowed = {
+      ...request,
+      pipeline: { ...request.pipeline!, steps: request.pipeline!.steps.slice(0, 1) },
+    };
+    pending.request = narrowed;
+    pending.declared = this.#needsOf(narrowed);
+    pending.shards = shardsOf(pending.declared);
+    pending.search = new KeySearch();
+  }
+
+  #needsOf(request: AtomicRequest): Need[] {
+    const { host, features, shards } = this.#deps;
+    const { keyspace } = request;
+    const blindKind = features.isActive("keyHeads") ? "head" : "key";
+    const count = shards();
+    const needs: Need[] = [];
+    for (const { key, token, isBlind } of this.#keysOf(request)) {
+      host.budget.work.charge();
+      if (key.length > KEY_BYTES_MAX) continue;
+      const shard = shardOfSlot(slotOf(key), count);
+      needs.push({
+        kind: isBlind ? blindKind : "key",
+        shard,
+        keyspace,
+        key,
+        tokens: token === undefined ? NO_TOKENS : [token],
+      });
+    }
+    return needs;
+  }
+
   #keysOf(request: AtomicRequest): readonly DeclaredKey[] {
-    if (request.kind === "batch") return request.entries;
-    return request.kind === "transaction" ? itemsOf(request) : this.#deps.runner.declaredKeys(request);
+    if (request.kind === "batch") return request.entries.map(({ key }) => ({ key, isBlind: true }));
+    if (request.kind !== "transaction") return this.#deps.runner.declaredKeys(request);
+    return itemsOf(request).map(({ kind, key }) => ({ key, isBlind: kind === "put" || kind === "delete" }));
   }
 }

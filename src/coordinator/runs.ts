@@ -20,6 +20,7 @@ import { WriteTransaction } from "../shard/write/write-transaction.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { FetchedKeys } from "./fetched-keys.ts";
 import { Misses } from "./misses.ts";
+import { ReplayedClock } from "./replayed-clock.ts";
 import type { PendingRequest } from "./request-queue.ts";
 
 /** One execution of a request, after those of the requests before it in the batch. */
@@ -33,6 +34,8 @@ export interface Run {
   /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
   readonly share: number;
   readonly steps: Readonly<Steps>;
+  /** The latest result of TIME in this run or an earlier one. */
+  readonly latestWallMs: number;
 }
 
 interface Steps {
@@ -73,6 +76,7 @@ export class Runs {
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
   readonly #layout: KeyLayout;
+  readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
 
   constructor(
@@ -131,13 +135,20 @@ export class Runs {
    * write. Only a participant can assign that revision, so the request must wait for a later batch.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
-    const { request, remembered, seed, isAlone } = pending;
+    const { request, remembered, seed } = pending;
     const transaction = this.#transaction;
     const start = this.mutations.length;
     const misses = new Misses(guessesMax);
     const steps = { count: 0, isStrict: false, end: start };
     const stepEnded = (isDivisible: boolean): void => this.#addStep(steps, isDivisible);
-    const trial = { random: seededRandom(seed), isSingleStep: isAlone, reports: [], waits: [], stepEnded };
+    const clock = this.#clockOf(pending);
+    const trial = {
+      random: seededRandom(seed),
+      wallMs: () => clock.read(),
+      reports: [],
+      waits: [],
+      stepEnded,
+    };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
     let response: WriteResponse | undefined;
@@ -155,8 +166,15 @@ export class Runs {
     for (const { kind, shard, keyspace } of transaction.mutations())
       if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
     const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
-    this.list.push({ pending, response, trial, misses, start, share, steps });
+    this.list.push({ pending, response, trial, misses, start, share, steps, latestWallMs: clock.latestMs });
     return true;
+  }
+
+  #clockOf(pending: PendingRequest): ReplayedClock {
+    const clock = this.#clocks.get(pending) ?? new ReplayedClock(this.#deps.env.clock);
+    this.#clocks.set(pending, clock);
+    clock.rewind(this.list.at(-1)?.latestWallMs ?? 0);
+    return clock;
   }
 
   #addStep(steps: Steps, isDivisible: boolean): void {

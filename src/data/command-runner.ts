@@ -27,14 +27,16 @@ export interface CommandRunner {
 export interface DeclaredKey {
   readonly key: Uint8Array;
   readonly token?: string;
+  /** The request probably does not read the value of the key. */
+  readonly isBlind?: boolean;
 }
 
 /** A run of a request that the coordinator may discard and repeat. It changes nothing outside of its transaction and this object. */
 export interface Trial {
   /** Gives the same numbers in each run. */
   readonly random: Random;
-  /** Ends a pipeline after its first step. */
-  readonly isSingleStep: boolean;
+  /** The clock of TIME. It repeats the readings of an earlier run, because a script may derive the names of keys from them. */
+  readonly wallMs: () => number;
   /** Calls that tell statistics, MONITOR and the like about the run. */
   readonly reports: (() => void)[];
   /** For the leaders of the keys of a blocking command, without the shards. */

@@ -190,6 +190,8 @@ export interface KeyEntry {
   readonly revision: number;
   /** Whether the value is the metadata of a collection instead of a string. */
   readonly isCollection: boolean;
+  /** The coordinator has not fetched the string, so reading `value` ends the command. */
+  readonly lacksValue?: true;
 }
 
 export type KeyRange = Pick<Scan, "start" | "end" | "limit" | "keysOnly" | "withTypes">;

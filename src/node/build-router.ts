@@ -121,6 +121,7 @@ export function buildRouter(
     groupOf: (shard) => raftMode.groupOf(shard),
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
+    features,
     timings: { silentMs: 2 * forwarding.limits.silentMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     fail: services.options.onFatal,

@@ -230,6 +230,13 @@ export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[]
   return keys;
 }
 
+/** Whether the command replaces or deletes the keys of `spec`, or only asks about them, without reading their values. */
+export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args: Arguments): boolean {
+  const use = row.keyUse?.(args) ?? useOf(spec);
+  if (use === "read" || use === "both") return false;
+  return isDivisible || spec.flags[0] === "OW" || spec.flags[0] === "RM";
+}
+
 /** The subcommand or variant that `args` are valid for, or else the command itself. */
 export function commandIn<Found extends Command>(command: Found, args: Arguments): Found {
   if (command.variant !== undefined) return command.row.variant!.matches(args) ? command.variant : command;

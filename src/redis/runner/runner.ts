@@ -37,7 +37,9 @@ import type { ShardScope, Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
+import { ignoresValues } from "../command.ts";
 import { errorText } from "../errors.ts";
+import { findKeys } from "../key-specs.ts";
 import { LuaHost } from "../lua/lua-host.ts";
 import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
@@ -113,15 +115,25 @@ export class RedisRunner implements CommandRunner {
       );
     }
     this.#reply.reset();
+    this.#reports.length = 0;
     return error ?? result.view();
   }
 
   declaredKeys(request: Call | Query): readonly DeclaredKey[] {
     const steps = request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
-    return steps.flatMap((step) => [
-      ...keysOfStep(step, this.#node).map((key) => ({ key })),
-      ...(isMultiBlock(step) ? step.watched.map(({ key, token }) => ({ key, token: fromUtf8(token) })) : []),
-    ]);
+    const declared: DeclaredKey[] = [];
+    for (const step of steps) {
+      for (const args of isMultiBlock(step) ? step.commands : [step]) {
+        const command = commandOf(this.#node, args);
+        for (const spec of command?.row.keys ?? []) {
+          const isBlind = ignoresValues(command!, spec, args);
+          for (const key of findKeys(spec, args)) declared.push({ key, isBlind });
+        }
+      }
+      for (const { key, token } of isMultiBlock(step) ? step.watched : [])
+        declared.push({ key, token: fromUtf8(token), isBlind: true });
+    }
+    return declared;
   }
 
   /** Executes the steps of a pipeline. The last reply is borrowed from `#reply`. */
@@ -140,9 +152,8 @@ export class RedisRunner implements CommandRunner {
     const scripts = this.#findScripts(pipeline);
     if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
-    const { ticket, cursor } = pipeline;
+    const { ticket, cursor, steps } = pipeline;
     const { scope } = transaction;
-    const steps = trial?.isSingleStep ? pipeline.steps.slice(0, 1) : pipeline.steps;
     const input = { request, pipeline, transaction, work, scripts };
     const execution = new Execution(this.#nodeFor(steps, scope, trial), this.#lua, this.#writer, input);
     if (ticket !== undefined && trial === undefined)
@@ -190,6 +201,15 @@ export class RedisRunner implements CommandRunner {
         execution.paused = undefined;
         execution.endStep();
         execution.rollBack();
+        // The sender may have chosen the coordinator only to keep the order of its commands. The step's own group has higher limits.
+        if (
+          abort.error === "TOO_LARGE" &&
+          trial !== undefined &&
+          this.#node.features.isActive("stepRefusals")
+        ) {
+          if (replies.length > 0) break;
+          return abort;
+        }
         execution.scriptKeys &&= new ScriptKeyLog();
         this.#reply.reset();
         this.#writer.error(errorText(abort));
@@ -201,7 +221,9 @@ export class RedisRunner implements CommandRunner {
         resumed?.snapshot.release();
         return obstacle;
       }
-      for (const report of this.#reports) report();
+      for (const report of this.#reports)
+        if (trial === undefined) report();
+        else trial.reports.push(report);
       trial?.stepEnded(!isMultiBlock(step) && commandOf(this.#node, step)?.isDivisible === true);
       const isLast = replies.length === steps.length - 1;
       replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
@@ -226,7 +248,11 @@ export class RedisRunner implements CommandRunner {
    * it meets its obstacles before it reports anything. That keeps the most frequent request cheap.
    */
   #nodeFor(steps: readonly Step[], scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
-    if (trial !== undefined) return withDeferredReports(this.#node, trial.reports, trial.random);
+    if (trial !== undefined) {
+      const { clock } = this.#node;
+      const replayed = { nowMs: () => clock.nowMs(), timer: clock.timer.bind(clock), wallMs: trial.wallMs };
+      return { ...withDeferredReports(this.#node, this.#reports, trial.random), clock: replayed };
+    }
     const mayRepeat =
       scope.mayMeetObstacle &&
       steps.some((step) => isMultiBlock(step) || commandOf(this.#node, step)?.isScript);

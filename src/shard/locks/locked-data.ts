@@ -1,6 +1,6 @@
-/** Reads what a batch needs of the keys that it has locked. The results are copies. */
+/** Reads what a batch needs of the keys that it has locked. The results are copies, unless a function says otherwise. */
 
-import type { Found, Need } from "../../../protocol/client/participant-requests.ts";
+import type { Found, KeyNeed, Need } from "../../../protocol/client/participant-requests.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
@@ -14,8 +14,23 @@ const PAGES_PER_END = 2;
 /** A scan ends after the page with which it reaches this size. */
 const SCAN_BYTES = 1024 * 1024;
 
+/** The result for a key with this entry. It may borrow the value of a string. */
+export function foundKey(
+  overlay: Overlay,
+  need: KeyNeed,
+  entry: KeyEntry | undefined,
+  unchanged: readonly boolean[],
+): Found {
+  if (entry === undefined) return { kind: "key", entry, unchanged, pages: [] };
+  const { value, expiresAt, revision, isCollection } = entry;
+  if (need.kind === "head" && !isCollection) return { kind: "head", expiresAt, revision, unchanged };
+  if (need.kind === "head" || !isCollection) return { kind: "key", entry, unchanged, pages: [] };
+  const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection };
+  return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };
+}
+
 /** The outermost pages at both ends of each level of a collection's tree. They save the coordinator a round trip for each level. */
-export function outerPages(
+function outerPages(
   overlay: Overlay,
   { shard, keyspace }: Need,
   { value: metadata }: KeyEntry,

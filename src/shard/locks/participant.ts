@@ -14,6 +14,8 @@ import {
   type FinishBatch,
   FOUND,
   type Found,
+  isKeyNeed,
+  type KeyNeed,
   type LockKeys,
   type Need,
 } from "../../../protocol/client/participant-requests.ts";
@@ -40,7 +42,7 @@ import { positionOf } from "../state/positions.ts";
 import type { Overlay } from "../write/overlay.ts";
 import type { WriteTransaction } from "../write/write-transaction.ts";
 import { LockTable } from "./lock-table.ts";
-import { outerPages, readPage, readScan } from "./locked-data.ts";
+import { foundKey, readPage, readScan } from "./locked-data.ts";
 
 export interface ParticipantDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
@@ -100,7 +102,7 @@ export class Participant {
         locks.set(position, { shard, keyspace, hashes: undefined });
         return { kind: "shard" };
       }
-      if (need.kind === "key") {
+      if (isKeyNeed(need)) {
         if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
         locks.get(position)!.hashes?.push(lockHashOf(need.key));
         return this.#readKey(need, entry, budget);
@@ -166,7 +168,7 @@ export class Participant {
     this.locks.apply(command, entry.timeMs);
   }
 
-  #readKey(need: Extract<Need, { kind: "key" }>, entry: OpenEntry, budget: RemovalBudget): Found {
+  #readKey(need: KeyNeed, entry: OpenEntry, budget: RemovalBudget): Found {
     const { overlay } = this.#deps;
     const { shard, keyspace, key, tokens } = need;
     let unchanged: boolean[] = [];
@@ -189,10 +191,7 @@ export class Participant {
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
     }
-    if (!found?.isCollection) return { kind: "key", entry: found, unchanged, pages: [] };
-    const { value, expiresAt, revision } = found;
-    const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection: true };
-    return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };
+    return foundKey(overlay, need, found, unchanged);
   }
 
   #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {

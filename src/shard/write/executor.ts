@@ -181,7 +181,7 @@ export class Executor implements EntryBuilder {
 
   /** See `Participant.read`. `undefined`: the request needs an entry. */
   readLocked(request: LockKeys, logMs: number): WriteResponse | undefined {
-    const takesLocks = request.needs.some(({ kind }) => kind === "key" || kind === "shard");
+    const takesLocks = request.needs.some(({ kind }) => kind !== "page" && kind !== "scan");
     try {
       return takesLocks ? undefined : this.#participant?.read(request, logMs);
     } catch (error) {

@@ -176,7 +176,7 @@ export class WriteTransaction implements Transaction {
 
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
-    this.work.charge(entry?.value.length);
+    this.work.charge(bytesOf(entry));
     return entry === undefined || hasExpired(endOf(entry), this.nowMs) ? undefined : entry;
   }
 
@@ -417,7 +417,7 @@ export class WriteTransaction implements Transaction {
     const { keyspace } = this;
     if (!this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
-    this.work.charge(entry?.value.length);
+    this.work.charge(bytesOf(entry));
     if (entry === undefined) return 0;
     const deadline = indexedDeadlineOf(entry);
     const endMs = deadline === 0 ? 0 : endOf(entry);
@@ -484,6 +484,10 @@ export class WriteTransaction implements Transaction {
 /** The deadline under which the expiry index lists the key; 0: none. A value from before feature level 3 is not in the index. */
 function indexedDeadlineOf(entry: KeyEntry): number {
   return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;
+}
+
+function bytesOf(entry: KeyEntry | undefined): number {
+  return entry === undefined || entry.lacksValue ? 0 : entry.value.length;
 }
 
 function validateLength(bytes: number): void {

@@ -16,8 +16,8 @@ const OF_COORDINATOR: readonly Mutant[] = [
   mutant(
     "retry-changes-its-route",
     "src/server/redis/connection/dispatcher.ts",
-    'else if (error !== "CROSS_SHARD") return false;',
-    'else if (error !== "CROSS_SHARD" && error !== "TIMEOUT") return false;',
+    'if (error !== "CROSS_SHARD") return false;',
+    'if (error !== "CROSS_SHARD" && error !== "TIMEOUT") return false;',
   ),
   {
     name: "fence-overtakes-a-record",
@@ -75,8 +75,8 @@ const OF_COORDINATOR: readonly Mutant[] = [
   mutant(
     "batch-ignores-watched-keys",
     FETCHED_KEYS,
-    "need.tokens.filter((_, index) => unchanged[index])",
-    "need.tokens",
+    "tokens.filter((_, index) => found.unchanged[index])",
+    "tokens",
   ),
   mutant(
     "batch-keeps-a-key-that-a-later-lock-outdates",

@@ -379,7 +379,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     needs: fc.array(
       fc.oneof(
         fc.record({
-          kind: fc.constant("key" as const),
+          kind: fc.constantFrom("key" as const, "head" as const),
           ...place,
           key: shortBytes,
           tokens: fc.array(fc.string(), { maxLength: 2 }),

@@ -247,9 +247,9 @@ export class Dispatcher implements ReplySink {
   #resend(pending: PendingCommand, error: ErrorName): boolean {
     const { command, batch, read } = pending;
     if (batch === undefined) return false;
-    if (error === "TOO_LARGE" && pending.isDivisibleRead) this.#divide(pending, VALUE_BYTES_MAX);
-    else if (error !== "CROSS_SHARD") return false;
-    else if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
+    if (error === "TOO_LARGE") return this.#resendRefused(pending, batch);
+    if (error !== "CROSS_SHARD") return false;
+    if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
       // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a read of the leader.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
@@ -261,6 +261,20 @@ export class Dispatcher implements ReplySink {
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
+    return true;
+  }
+
+  /** Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of its batch. */
+  #resendRefused(first: PendingCommand, batch: readonly PendingCommand[]): boolean {
+    if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+    if (first.isGuest) {
+      first.isGuest = false;
+      first.plan = "step";
+    } else if (batch.length === 1) {
+      if (first.isDivisibleRead) this.#divide(first, VALUE_BYTES_MAX);
+      return first.isDivisibleRead;
+    }
+    this.#later(first, () => this.#sendCall([first], false));
     return true;
   }
 
@@ -315,9 +329,7 @@ export class Dispatcher implements ReplySink {
       else server.guard.later(() => this.#sendCall(batch, true));
       return;
     }
-    const isDivisibleWrite =
-      first.plan === "coordinated" && first.command.translate !== undefined && replies.length === 1;
-    if ((first.isDivisibleRead || (isDivisibleWrite && first.keys !== undefined)) && isError(replies[0]!)) {
+    if (first.isDivisibleRead && isError(replies[0]!)) {
       // The command has exceeded a limit of one step. Any other error occurs again in the parts.
       if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
       this.#divide(first, VALUE_BYTES_MAX);

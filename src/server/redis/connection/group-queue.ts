@@ -1,3 +1,5 @@
+import { isMultiBlock } from "../../../../protocol/client/call-codec.ts";
+import { BATCH_WEIGHT_MAX, weightOf } from "../../../../protocol/client/coordinated.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
@@ -83,9 +85,12 @@ export class GroupQueue {
     const isRead = !commands[0]!.writes;
     const named: Script[] = [];
     let bytes = 0;
+    let keys = 0;
     let length = 0;
     for (const pending of commands) {
       bytes += pending.bytes;
+      keys += isMultiBlock(pending.step) ? pending.step.commands.length : (pending.keys?.length ?? 1);
+      if (pending.route === "coordinated" && weightOf(bytes, keys) > BATCH_WEIGHT_MAX) break;
       // The leader may ask for the texts.
       for (const script of pending.scripts) {
         if (named.includes(script)) continue;
