@@ -89,8 +89,10 @@ export class GroupQueue {
     let length = 0;
     for (const pending of commands) {
       bytes += pending.bytes;
-      keys += isMultiBlock(pending.step) ? pending.step.commands.length : (pending.keys?.length ?? 1);
-      if (pending.route === "coordinated" && weightOf(bytes, keys) > BATCH_WEIGHT_MAX) break;
+      if (pending.route === "coordinated") {
+        keys += isMultiBlock(pending.step) ? pending.step.commands.length : (pending.keys?.length ?? 1);
+        if (weightOf(bytes, keys) > BATCH_WEIGHT_MAX) break;
+      }
       // The leader may ask for the texts.
       for (const script of pending.scripts) {
         if (named.includes(script)) continue;
