@@ -7,7 +7,7 @@ import { loopCpuMs } from "../support/watched-command.ts";
 /** The goal is one second, with more time for a slow processor. */
 const SERVING_CPU_MS_MAX = 4000;
 /** Longer than the test may take, so the node must not wait for an election. */
-const FLAGS = ["--election-timeout-ms", "60000"];
+const FLAGS = ["--election-timeout-ms", "60000", "--request-timeout-ms", "240000", "--idle-ms", "60000"];
 
 test("a single node acknowledges a write soon after its start, and keeps it", async () => {
   await withCluster({ nodes: 1, flags: FLAGS }, async (cluster) => {
