@@ -33,7 +33,7 @@ interface FetchedKey {
 /** The most bytes that a batch may fetch. */
 export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
-export const ITEM_BYTES = 128;
+const ITEM_BYTES = 128;
 /** Once a batch has fetched this much, it fetches a string only after a run has missed it. */
 const EAGER_BYTES_MAX = 16 * 1024 * 1024;
 /**
