@@ -86,6 +86,7 @@ export function collectClusterStatus(
     replicas: currentSettings(membership.metadata).replicas,
     outlook: (heldOf) => placement.outlook(heldOf),
     own,
+    isRemoved: membership.metadata.nodes[own.id]?.state === "removed",
     levels: {
       featureLevel: membership.metadata.featureLevel.level,
       upgrade: upgradeOf(membership.metadata, membership.programs),

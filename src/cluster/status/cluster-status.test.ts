@@ -1,9 +1,12 @@
 import { expect, test } from "bun:test";
+import { errorResponse } from "../../../protocol/errors.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
+import { NO_REQUIREMENTS } from "../../../protocol/requirements.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { NO_METADATA } from "../system/cluster-metadata.ts";
-import { clusterStatus, type GroupPlacement, listedMembers } from "./cluster-status.ts";
+import { clusterStatus, type GroupPlacement, listedMembers, StatusCollector } from "./cluster-status.ts";
 
 const members = ["n1", "n2", "n3"].map((id) => ({
   id: nodeId(id),
@@ -191,4 +194,37 @@ test("a removed node is listed as long as it holds shards", () => {
   };
   expect(shown(true)).toEqual(["n1", "n2", "n3"]);
   expect(shown(false)).toEqual(["n1", "n2"]);
+});
+
+test.each([
+  ["a removed node refers to the others once one of them has disconnected it", true, false, "error"],
+  ["a removed node reports while all members answer", true, true, "clusterStatus"],
+  ["a member reports although another one does not answer", false, false, "clusterStatus"],
+])("%s", (_name, isRemoved, isConnected, kind) => {
+  const responses: string[] = [];
+  new StatusCollector({
+    clock: new VirtualClock(),
+    network: {
+      forward: (id, _request, sink, index) =>
+        sink.reply(
+          index,
+          isConnected || id === "n2"
+            ? { kind: "nodeStatus", status: node(id, shardView("follower", 3)) }
+            : errorResponse("UNAVAILABLE", `${id} is not connected`),
+        ),
+    },
+    members,
+    sets: sets(1),
+    replicas: 3,
+    outlook: () => NOTHING,
+    own: node("n1", shardView("follower", 3)),
+    isRemoved,
+    levels: { featureLevel: 1, upgrade: null },
+    requirements: NO_REQUIREMENTS,
+    splitting: undefined,
+    deadlineMs: 1000,
+    sink: { reply: (_id, response) => responses.push(response.kind) },
+    requestId: 0,
+  });
+  expect(responses).toEqual([kind]);
 });

@@ -1,5 +1,6 @@
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { shardRow } from "../../../protocol/client/shard-rows.ts";
+import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type {
   ClientResponse,
@@ -20,6 +21,7 @@ import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 
 /** The number of the system group in the status of a node. */
 const SYSTEM_SHARD = -1;
+const LEAVING = errorResponse("UNAVAILABLE", "this node was removed from the cluster; ask another node");
 
 export type GroupPlacement = ShardReplicas & Pick<ReplicaSet, "shards">;
 
@@ -62,6 +64,7 @@ export class StatusCollector implements ReplySink {
   readonly #sink: ReplySink;
   readonly #requestId: number;
   readonly #timer: Timer;
+  readonly #isRemoved: boolean;
   #missing: number;
   #answered = false;
 
@@ -76,6 +79,7 @@ export class StatusCollector implements ReplySink {
     /** `heldOf` returns the load of the nodes that have answered. */
     readonly outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
     readonly own: NodeStatus;
+    readonly isRemoved: boolean;
     readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
     readonly requirements: ClusterRequirements;
     readonly backupMs?: number | undefined;
@@ -99,6 +103,7 @@ export class StatusCollector implements ReplySink {
     this.#errors = members.map(({ state }) => (isGone(state) ? GONE[state] : undefined));
     this.#sink = deps.sink;
     this.#requestId = deps.requestId;
+    this.#isRemoved = deps.isRemoved;
     this.#missing = members.length;
     this.#timer = deps.clock.timer(deps.deadlineMs, () => this.#answer());
     for (const [index, member] of members.entries()) {
@@ -122,6 +127,13 @@ export class StatusCollector implements ReplySink {
     if (this.#answered) return;
     this.#answered = true;
     this.#timer.cancel();
+    // The members disconnect a removed node before it exits. It would then report their shards as unavailable, from outdated replicas.
+    const isSilent = ({ state }: ClusterMember, index: number): boolean =>
+      !isGone(state) && this.#statuses[index] === undefined;
+    if (this.#isRemoved && this.#members.some(isSilent)) {
+      this.#sink.reply(this.#requestId, LEAVING);
+      return;
+    }
     const outlook = this.#outlook((node) => {
       const status = this.#statuses.find((one) => one?.id === node);
       return status === undefined ? undefined : heldBy(status);
