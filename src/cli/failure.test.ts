@@ -3,7 +3,7 @@ import { testJob } from "../../test/support/test-job.ts";
 import { openStore } from "../backup/store/open-store.ts";
 import { failureJson, failureText } from "./failure.ts";
 
-test.each(["redis://app:hunter2@host", "s3://id:hunter2@bucket"])(
+test.each(["redis://app:hunter2@host", "s3://id:hunter2@bucket", "s3://id:hunter2/b+c@bucket/prefix"])(
   "the error about a backup at %s hides the password",
   async (location) => {
     const error = await Promise.try(() => openStore(location, {}, testJob())).catch(

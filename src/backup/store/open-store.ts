@@ -1,3 +1,4 @@
+import { withoutUrlPassword } from "../../lib/url-password.ts";
 import { type Job, JobError } from "../job.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { S3Bucket } from "./s3-bucket.ts";
@@ -11,7 +12,7 @@ export function openStore(location: string, variables: Variables, job: Job): Bac
   if (location === "") throw new JobError("BAD_LOCATION", "the location of the backup is empty");
   if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(location)) return new DirectoryStore(location);
   const [, bucket, path = ""] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/i.exec(location) ?? [];
-  if (bucket === undefined || bucket.includes("@"))
+  if (bucket === undefined || withoutUrlPassword(location) !== location)
     throw new JobError("BAD_LOCATION", `a backup needs a directory or s3://bucket/prefix, found ${location}`);
   const prefix = path === "" ? "" : `${path}/`;
   return new S3Store(openBucket(bucket, variables, job), `s3://${bucket}/${prefix}`.slice(0, -1), prefix);
