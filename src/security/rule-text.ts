@@ -1,9 +1,11 @@
 /** Rules as clients send them: they may contain passwords, and bytes that are not UTF-8. */
 import { isUtf8 } from "node:buffer";
 import { utf8 } from "../lib/bytes.ts";
+import { SECRET_WORD } from "../lib/secret-words.ts";
 
 /** Lone surrogates from here on stand for bytes, as in Python's `surrogateescape`. */
 const ESCAPE_BASE = 0xdc00;
+const FROM_PASSWORD = new RegExp(`([<>#!\\s]|(?:${SECRET_WORD})[=:]).*`, "is");
 
 /** Decodes a rule without loss. If the bytes are not UTF-8, the result is not well-formed and must not leave the node. */
 export function decodeRule(bytes: Uint8Array): string {
@@ -21,5 +23,5 @@ export function passwordOf(rule: string): Uint8Array {
 
 /** Truncates an invalid rule where a password might begin. A client may have joined several rules into one argument. */
 export function redactRule(rule: string, replacement: string): string {
-  return rule.replace(/([<>#!\s]|pass(?:word)?[=:]).*/is, `$1${replacement}`);
+  return rule.replace(FROM_PASSWORD, `$1${replacement}`);
 }
