@@ -2,14 +2,21 @@ import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { Refusal } from "../items.ts";
 import { plainName } from "./csv.ts";
-import { longValuesOf, refuseOversized } from "./json-size.ts";
-import { fieldOf, membersOf } from "./json-text.ts";
+import { isLong, refuseOversized } from "./json-size.ts";
+import { fieldOf, membersOf, slicesOf, spansOf } from "./json-text.ts";
 import { DEPTHS, exactValue, isExact, unexpected } from "./json-values.ts";
 
-/** The fields of one JSON record, by their `plainName`. The constructor and the methods throw `Refusal`. */
+/** The name of a field, and its colon. */
+const LABEL = /^\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:/;
+const UNEXPECTED_FIELDS_MAX = 100;
+
+/**
+ * The fields of one JSON record, by their `plainName`. The constructor and the methods throw `Refusal`. A long record may have millions of
+ * fields, so only the expected ones and the first others are kept.
+ */
 export class JsonFields {
   readonly names: readonly string[];
-  /** Has an empty array in the place of each long value. */
+  /** In a long record, has an empty array in the place of each long value and of each unexpected array or object. */
   readonly #json: string;
   /** The texts of the long values, by the names of their fields. They are parsed only if they are used and not oversized. */
   #long: Map<string, string> | undefined;
@@ -20,7 +27,7 @@ export class JsonFields {
   constructor(json: string, plain: ReadonlyMap<string, string>) {
     if (json.length > VALUE_BYTES_MAX && !json.startsWith("{"))
       throw new Refusal(`expected an object, but found ${shorten(json, 40)}`);
-    this.#json = json.length > VALUE_BYTES_MAX ? this.#withoutLongValues(json) : json;
+    this.#json = json.length > VALUE_BYTES_MAX ? this.#shortened(json, plain) : json;
     this.#record = parse(this.#json) as Record<string, unknown>;
     if (!json.startsWith("{")) unexpected("an object", this.#record);
     this.names = Object.keys(this.#record);
@@ -36,36 +43,58 @@ export class JsonFields {
     return this.has(name) ? (this.#record[this.#nameOf(name)] ?? undefined) : undefined;
   }
 
+  isLong(name: string): boolean {
+    return this.#longText(name) !== undefined;
+  }
+
   /** The `exactValue` of a field that holds a value of this Redis type. */
   exact(name: string, type: string): unknown {
     if (!this.has(name)) return undefined;
+    const long = this.#longText(name);
+    if (long !== undefined) return exactValue(checkedValue(long), 0);
     const written = this.#nameOf(name);
-    const depth = DEPTHS[type]!;
-    const long = this.#long?.get(written);
-    if (long !== undefined) refuseOversized(long, depth);
-    const parsed = long === undefined ? this.#record[written] : parse(long);
-    if (isExact(parsed, depth, type)) return parsed;
-    const json =
-      long ??
-      membersOf(this.#json)
-        .map(fieldOf)
-        .findLast(([other]) => other === written)![1];
-    return exactValue(json, depth);
+    const parsed = this.#record[written];
+    if (isExact(parsed, DEPTHS[type]!, type)) return parsed;
+    const [, json] = membersOf(this.#json)
+      .map(fieldOf)
+      .findLast(([other]) => other === written)!;
+    return exactValue(json, DEPTHS[type]!);
   }
 
-  #withoutLongValues(json: string): string {
-    this.#long = new Map();
-    let kept = "";
-    let from = 0;
-    for (const { label, json: text, at } of longValuesOf(json)) {
-      const [name] = Object.keys(parse(`{${label}0}`) as object);
-      // The consumer groups of a stream may have any size.
-      if (plainName(name!) === "stream") continue;
-      this.#long.set(name!, text);
-      kept += `${json.slice(from, at)}[]`;
-      from = at + text.length;
+  /** Like `exact` for a collection. A long one comes in several parts, because its elements need far more memory than its text. */
+  *exactParts(name: string, type: string): Generator<unknown, void> {
+    const long = this.#longText(name);
+    if (long === undefined) return yield this.exact(name, type);
+    const depth = DEPTHS[type]!;
+    refuseOversized(long, depth);
+    for (const slice of slicesOf(long)) {
+      const parsed = parse(slice);
+      yield isExact(parsed, depth, type) ? parsed : exactValue(slice, depth);
     }
-    return kept + json.slice(from);
+  }
+
+  #longText(name: string): string | undefined {
+    return this.#long !== undefined && this.has(name) ? this.#long.get(this.#nameOf(name)) : undefined;
+  }
+
+  #shortened(json: string, plain: ReadonlyMap<string, string>): string {
+    this.#long = new Map();
+    const kept = new Map<string, string>();
+    let last = 0;
+    for (const [from, end] of spansOf(json)) {
+      last = end;
+      const [name, text] = checkedFieldOf(json.slice(from, end));
+      if (!isLong(text)) parse(text);
+      const expected = plain.get(plainName(name));
+      if (expected === undefined && kept.size >= UNEXPECTED_FIELDS_MAX) continue;
+      // The consumer groups of a stream may have any size.
+      if (isLong(text) && expected !== "stream") this.#long.set(name, text);
+      else this.#long.delete(name);
+      const isLeftOut = this.#long.has(name) || (expected === undefined && "[{".includes(text[0]!));
+      kept.set(name, `${JSON.stringify(name)}:${isLeftOut ? "[]" : text}`);
+    }
+    if (json.slice(last) !== "}") throw new Refusal("the record does not end with its closing brace");
+    return `{${[...kept.values()].join()}}`;
   }
 
   #nameOf(name: string): string {
@@ -73,6 +102,27 @@ export class JsonFields {
     if (this.#plainNames.includes(name, at + 1)) throw new Refusal(`two fields have the name "${name}"`);
     return this.names[at]!;
   }
+}
+
+/** Like `fieldOf`, for a member that may be invalid. The value is not checked. Throws `Refusal`. */
+function checkedFieldOf(member: string): [name: string, json: string] {
+  const label = LABEL.exec(member);
+  if (label === null)
+    throw new Refusal(`expected a field, but found ${shorten(member.trim(), 40) || "nothing"}`);
+  return [parse(label[1]!) as string, member.slice(label[0].length).trim()];
+}
+
+/** The text of a field that is stored as one string. `JsonFields` does not check a long value, so this does. Throws `Refusal`. */
+export function checkedValue(json: string): string {
+  if (!isLong(json)) return json;
+  refuseOversized(json, 0);
+  parse(json);
+  return json;
+}
+
+/** The second argument of `JsonFields`. */
+export function expectedNames(names: readonly string[]): ReadonlyMap<string, string> {
+  return new Map(names.flatMap((name) => [name, plainName(name)].map((form) => [form, plainName(name)])));
 }
 
 function parse(json: string): unknown {

@@ -7,7 +7,7 @@ import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
 import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { JsonFields } from "./json-fields.ts";
+import { expectedNames, JsonFields } from "./json-fields.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
 import type { Batch, SourceOptions } from "./source.ts";
@@ -49,9 +49,7 @@ export class RecordReader {
     this.#valueField = plainName(valueColumn ?? "value");
     this.#isForeign = keyColumn !== undefined || valueColumn !== undefined;
     const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
-    this.#usedFields = new Map(
-      used.flatMap((name) => [name, plainName(name)].map((form) => [form, plainName(name)])),
-    );
+    this.#usedFields = expectedNames(used);
   }
 
   async *batches(): AsyncGenerator<Batch, void> {
@@ -104,17 +102,18 @@ export class RecordReader {
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
     const isContinued = type !== "string" && own("more") === true;
+    const hasParts = isContinued || (type !== "string" && fields.isLong(this.#valueField));
     const keyspace = keyspaceOf(own("keyspace"));
     const key = bytesOf(fields.exact(this.#keyField, "string"));
     let content: unknown;
     try {
-      if (!isContinued) content = fields.exact(this.#valueField, type);
+      if (!hasParts) content = fields.exact(this.#valueField, type);
     } catch (error) {
       if (!(error instanceof Oversized)) throw error;
       return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
     }
     let value: Value;
-    if (isContinued) value = { type: "parts", parts: this.#parts(fields, type) };
+    if (hasParts) value = { type: "parts", parts: this.#parts(fields, type) };
     else
       value =
         type === "string" ? { type, bytes: bytesOf(content) } : collectionOf(type, content, own("stream"));
@@ -135,10 +134,12 @@ export class RecordReader {
   async *#parts(first: JsonFields, type: string): AsyncGenerator<Collection, void> {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
-      const part = collectionOf(type, fields.exact("value", type), fields.get("stream"));
-      length += (part.elements as readonly unknown[]).length;
-      if (part.type !== "stream" || fields.has("stream")) yield part;
-      else yield { ...part, state: () => ({ ...part.state(), entriesAdded: length }) };
+      for (const content of fields.exactParts("value", type)) {
+        const part = collectionOf(type, content, fields.get("stream"));
+        length += (part.elements as readonly unknown[]).length;
+        if (part.type !== "stream" || fields.has("stream")) yield part;
+        else yield { ...part, state: () => ({ ...part.state(), entriesAdded: length }) };
+      }
       if (this.#continued === undefined) return;
     }
   }

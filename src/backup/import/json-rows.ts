@@ -1,19 +1,20 @@
 /** JSON objects as rows of a table. Each becomes a hash. */
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { JsonFields } from "./json-fields.ts";
+import { checkedValue, expectedNames, JsonFields } from "./json-fields.ts";
 import { type JsonRecord, RecordReader } from "./json-records.ts";
-import { fieldOf, membersOf } from "./json-text.ts";
+import { fieldOf, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
 import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, startingWith } from "./text-file.ts";
 
 type Pages = AsyncGenerator<readonly JsonRecord[], void>;
 
-const NO_NAMES: ReadonlyMap<string, string> = new Map();
+/** The names of a row are all in memory, to find the repeated ones. */
+const ROW_FIELDS_MAX = 1_250_000;
+const VALUE_NAME = expectedNames(["value"]);
 const HAS_VALUE =
   'this record has a field "value", unlike the first ones; import all records as hashes with --whole-rows, or that field with --value-column value';
 
@@ -34,7 +35,7 @@ export async function* recordsOrRows(
 
 function hasValue({ json }: JsonRecord): boolean {
   try {
-    return new JsonFields(json, NO_NAMES).has("value");
+    return new JsonFields(json, VALUE_NAME).has("value");
   } catch (error) {
     if (error instanceof Refusal) return false;
     throw error;
@@ -42,13 +43,16 @@ function hasValue({ json }: JsonRecord): boolean {
 }
 
 function* rowsOf(page: readonly JsonRecord[], { keyColumn = "key", hasWholeRows }: SourceOptions): Batch {
+  const expected = expectedNames([keyColumn, "value"]);
   for (const { json, line } of page) {
     let item: Item;
     try {
-      const fields = new JsonFields(json, NO_NAMES);
+      if (json.length > ROW_FIELDS_MAX && !spansOf(json).drop(ROW_FIELDS_MAX).next().done)
+        throw new Refusal(`the row has more than ${ROW_FIELDS_MAX} fields, which is the limit`);
+      const fields = new JsonFields(json, expected);
       if (!hasWholeRows && fields.has("value")) throw badInput(line, HAS_VALUE);
       const key = keyOf(fields, keyColumn);
-      const value = { type: "hash", elements: elementsOf(json, fields) } as const;
+      const value = { type: "hash", elements: elementsOf(json) } as const;
       item = { kind: "key", keyspace: undefined, key, value, expiresAtMs: undefined, line };
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
@@ -71,10 +75,11 @@ function keyOf(fields: JsonFields, column: string): Uint8Array {
 }
 
 /** A null is left out. As in `JSON.parse`, the last value of a repeated name counts. */
-function elementsOf(json: string, fields: JsonFields): [field: Uint8Array, value: Uint8Array][] {
-  // `JsonFields` checks the size and the syntax of a long value only when it is read.
-  if (json.length > VALUE_BYTES_MAX) for (const name of fields.names) fields.exact(plainName(name), "string");
-  return [...new Map(membersOf(json).map(fieldOf))]
-    .filter(([, text]) => text !== "null")
-    .map(([name, text]) => [bytesOf(name), bytesOf(exactValue(text, 0))]);
+function* elementsOf(json: string): Generator<[field: Uint8Array, value: Uint8Array], void> {
+  const texts = new Map<string, string>();
+  for (const [from, end] of spansOf(json)) {
+    texts.set(...fieldOf(json.slice(from, end).trim()));
+  }
+  for (const [name, text] of texts)
+    if (text !== "null") yield [bytesOf(name), bytesOf(exactValue(checkedValue(text), 0))];
 }

@@ -1,35 +1,25 @@
 /** Finds oversized values in JSON text before it is parsed: `JSON.parse` needs seconds and gigabytes for millions of small arrays. */
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { Refusal } from "../items.ts";
-import { MemberScanner } from "./json-text.ts";
+import { spansOf } from "./json-text.ts";
 import { BASE64 } from "./json-values.ts";
 
 /** A value is too large. Unlike damage, that says nothing about the following records. */
 export class Oversized extends Refusal {}
 
-/** An array or object whose text is longer than a value may be. */
-export interface LongValue {
-  /** The text before it in its member: in an object, the name and the colon. */
-  readonly label: string;
-  readonly json: string;
-  /** Its offset in the enclosing text. */
-  readonly at: number;
+/** Whether the text is an array or object, and longer than a value may be. */
+export function isLong(json: string): boolean {
+  return json.length > VALUE_BYTES_MAX && "[{".includes(json[0]!);
 }
 
 /** The long values among the members of an array or object. The text need not be valid. */
-export function* longValuesOf(json: string): Generator<LongValue, void> {
+export function* longValuesOf(json: string): Generator<string, void> {
   if (json.length <= VALUE_BYTES_MAX) return;
-  const scanner = new MemberScanner();
-  for (
-    let from = 1, end = scanner.next(json, from);
-    end >= 0;
-    from = end + 1, end = scanner.next(json, from)
-  ) {
+  for (const [from, end] of spansOf(json)) {
     if (end - from <= VALUE_BYTES_MAX) continue;
     const member = json.slice(from, end);
     const start = startOfBracket(member);
-    if (start >= 0)
-      yield { label: member.slice(0, start), json: member.slice(start).trimEnd(), at: from + start };
+    if (start >= 0) yield member.slice(start).trimEnd();
   }
 }
 
@@ -37,7 +27,7 @@ export function* longValuesOf(json: string): Generator<LongValue, void> {
 export function refuseOversized(json: string, depth: number, what = "the value"): void {
   if (depth > 0) {
     for (const inner of longValuesOf(json))
-      refuseOversized(inner.json, depth - (json.startsWith("[") ? 1 : 2), "an element");
+      refuseOversized(inner, depth - (json.startsWith("[") ? 1 : 2), "an element");
   } else if (!BASE64.test(json) && isTooLong(json))
     throw new Oversized(`${what} has more than ${VALUE_BYTES_MAX} bytes, which is the limit`);
 }

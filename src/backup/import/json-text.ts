@@ -3,6 +3,7 @@
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
+const SLICE_CHARACTERS = 256 * 1024;
 const STRING_OR_SPACE = /\s+|"/g;
 
 /** Finds the ends of the members of one array or object, whose text may come in pieces. It does not validate them. */
@@ -28,16 +29,31 @@ export class MemberScanner {
   }
 }
 
+/** Where each member of an array or object begins and ends, one at a time. The text need not be valid. */
+export function* spansOf(json: string): Generator<[from: number, end: number], void> {
+  const scanner = new MemberScanner();
+  for (let from = 1, end = 0; end === 0 || json[end] === ","; from = end + 1) {
+    end = scanner.next(json, from);
+    if (end >= 0) yield [from, end];
+  }
+}
+
+/** Cuts an array or object at its members into smaller ones, which are all valid if it is. */
+export function* slicesOf(json: string): Generator<string, void> {
+  const [open, close] = json.startsWith("[") ? "[]" : "{}";
+  let start = 1;
+  for (const [from, end] of spansOf(json)) {
+    if (from === start || end - start <= SLICE_CHARACTERS) continue;
+    yield `${open}${json.slice(start, from - 1)}${close}`;
+    start = from;
+  }
+  yield open + json.slice(start);
+}
+
 /** The texts of the members of a valid array or object. */
 export function membersOf(json: string): string[] {
   const text = json.trim();
-  const scanner = new MemberScanner();
-  const members: string[] = [];
-  for (let from = 1; from < text.length; ) {
-    const end = scanner.next(text, from);
-    members.push(text.slice(from, end).trim());
-    from = end + 1;
-  }
+  const members = Array.from(spansOf(text), ([from, end]) => text.slice(from, end).trim());
   return members[0] === "" ? [] : members;
 }
 

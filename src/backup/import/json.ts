@@ -130,7 +130,7 @@ function* keysOf(members: readonly JsonRecord[], noteName: (name: string) => voi
   for (const { json, line } of members) {
     const object = `{${json}}`;
     try {
-      for (const long of longValuesOf(object)) refuseOversized(long.json, 0);
+      for (const long of longValuesOf(object)) refuseOversized(long, 0);
       JSON.parse(object);
     } catch (error) {
       if (!(error instanceof Oversized)) throw badInput(line, shorten((error as Error).message));

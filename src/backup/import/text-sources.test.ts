@@ -7,6 +7,7 @@ import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { testJob } from "../../../test/support/test-job.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { Refusal } from "../items.ts";
 import { JobError } from "../job.ts";
 import { chunksOf } from "../values.ts";
 import { IMPORT_FORMATS } from "./formats.ts";
@@ -28,9 +29,16 @@ async function read(format: string, content: string | Uint8Array, options: Sourc
       if (item.kind === "refused") found.push(`${item.line}: ${item.reason}`);
       if (item.kind !== "key") continue;
       const { key, value } = item;
-      const elements =
-        value.type === "string" ? value.bytes : (await Array.fromAsync(chunksOf(value)))[0]!.elements;
-      found.push(JSON.parse(JSON.stringify([key, elements], asText)));
+      try {
+        const elements =
+          value.type === "string"
+            ? value.bytes
+            : (await Array.fromAsync(chunksOf(value))).flatMap((chunk): readonly unknown[] => chunk.elements);
+        found.push(JSON.parse(JSON.stringify([key, elements], asText)));
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error;
+        found.push(`${item.line}: ${error.message}`);
+      }
     }
   }
   return { found, warnings: job.warnings };
@@ -222,9 +230,37 @@ describe("JSON", () => {
     ];
     expect((await read("jsonl", lines.join("\n"))).found).toEqual([
       ["padded", "[1,2]"],
-      ["list", ["1.0"]],
+      ["list", ["1.0", half, half]],
     ]);
   });
+
+  const padding = " ".repeat(VALUE_BYTES_MAX / 32);
+  const padded = Array.from({ length: 33 }, (_, at) => `"f${at}":[1.0${padding}]`).join();
+  const pairs = Array.from({ length: 33 }, (_, at) => [`f${at}`, "[1.0]"]);
+  test.each<[string, string, SourceOptions, unknown]>([
+    ["row", `{"x":1,${padded},"key":"a","x":null}`, { hasWholeRows: true }, [...pairs, ["key", "a"]]],
+    ["hash", `{"key":"a","value":{${padded}},"type":"hash"}`, {}, pairs],
+    ["string with unused fields", `{${padded},"key":"a","value":1.0}`, {}, "1.0"],
+  ])("a long %s is parsed in parts, each at most twice", async (_, content, options, value) => {
+    using parse = spyOn(JSON, "parse");
+    expect((await read("jsonl", content, options)).found).toEqual([["a", value]]);
+    const lengths = parse.mock.calls.map(([text]) => text.length);
+    expect(Math.max(...lengths)).toBeLessThan(VALUE_BYTES_MAX / 4);
+    expect(lengths.reduce((sum, length) => sum + length)).toBeLessThan(2 * content.length);
+  });
+
+  test("a row with too many fields is refused", async () => {
+    const { found } = await read("jsonl", `{${'"":0,'.repeat(1_250_000)}"key":1}`, { hasWholeRows: true });
+    expect(found).toEqual(["1: the row has more than 1250000 fields, which is the limit"]);
+  });
+
+  test.each(['"x":tru}', "x:1}", '"x":1]', '"x":"'])(
+    "a long row that ends with %s is refused",
+    async (end) => {
+      const { found } = await read("jsonl", `{"key":"a",${padded},${end}`, { hasWholeRows: true });
+      expect(found).toEqual([expect.stringMatching(/^1: /)]);
+    },
+  );
 
   test("a bad record is refused with its line, and the next one is read", async () => {
     const bad = [
