@@ -94,6 +94,10 @@ export class WorkMeter implements Work {
     return this.#current?.elapsedMs ?? 0;
   }
 
+  get commandCpuMs(): number {
+    return this.#limits.commandCpuMs;
+  }
+
   /** The sum of `hold` in the current measurement. */
   get heldBytes(): number {
     return this.#current?.heldBytes ?? 0;

@@ -27,6 +27,7 @@ import { type Reply, writeItems } from "../reply.ts";
 import { writeResponse } from "../reply-shapes.ts";
 import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
 import { commandOf, type Nesting, type RunnerDependencies } from "./dependencies.ts";
+import { ARGUMENT_BYTES, sliceOf } from "./read-slices.ts";
 import type { ScriptKeyLog } from "./script-keys.ts";
 
 interface ExecutionInput {
@@ -44,15 +45,10 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
-const READ_MS_MAX = 2;
 const STAR = 0x2a;
 /** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
-/**
- * Each argument is charged as this many bytes of work, so that the `WorkMeter` starts timing a command with very many arguments at once.
- */
-const ARGUMENT_BYTES = 64;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -116,8 +112,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a read pauses at that size, or
-   * after a few milliseconds.
+   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a read pauses at the end of its
+   * slice; see `sliceOf`.
    */
   run(args: Arguments, nesting: "multi" | undefined, pauseBytes?: number): void {
     const { output } = this;
@@ -254,6 +250,7 @@ export class Execution implements Environment, ScriptCaller {
     reply: Reply,
     nesting: Nesting | undefined,
   ): string | undefined {
+    // This makes the meter start timing a command with very many arguments at once.
     this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
@@ -293,13 +290,13 @@ export class Execution implements Environment, ScriptCaller {
         // A key of another shard must fail the command before its first write. Outside of scripts, `enterStep` has checked that.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
-      if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript)
+      if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
         this.#reportMisses(command, args);
       if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
       else {
         const steps = this.paused ?? execute(this.#transaction, args, reply, this);
         this.paused = undefined;
-        if (typeof steps === "object") this.#finish(steps);
+        if (typeof steps === "object") this.#finish(steps, args);
       }
       return undefined;
     } catch (error) {
@@ -309,12 +306,14 @@ export class Execution implements Environment, ScriptCaller {
     }
   }
 
-  #finish(steps: Steps): void {
+  #finish(steps: Steps, args: Arguments): void {
     const { work, output } = this;
     const pauseBytes = this.#pauseBytes;
+    const slice =
+      pauseBytes === undefined ? undefined : sliceOf(args, pauseBytes, this.node.replyBytesMax, work);
     while (!steps.next().done) {
       work.charge();
-      if (pauseBytes !== undefined && (output.length >= pauseBytes || work.elapsedMs >= READ_MS_MAX)) {
+      if (slice !== undefined && (output.length >= slice.bytes || work.elapsedMs >= slice.endMs)) {
         this.paused = steps;
         return;
       }
