@@ -24,6 +24,11 @@ export class Misses {
     return this.#errors > 0;
   }
 
+  /** Keeps the run from being confirmed. */
+  reject(): void {
+    this.#errors++;
+  }
+
   guess(name: string, need: KeyNeed): void {
     this.guesses.set(name, need);
     if (--this.#guessesLeft < 0) this.fail();

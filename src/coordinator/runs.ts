@@ -147,6 +147,9 @@ export class Runs {
       wallMs: () => clock.read(),
       reports: [],
       waits: [],
+      isInDoubt: () =>
+        !this.#keys.confirms(misses) || this.list.some((run) => !this.#keys.confirms(run.misses)),
+      reject: () => misses.reject(),
       stepEnded,
     };
     this.#keys.misses = misses;

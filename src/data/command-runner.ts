@@ -41,6 +41,10 @@ export interface Trial {
   readonly reports: (() => void)[];
   /** For the leaders of the keys of a blocking command, without the shards. */
   readonly waits: Omit<KeyWait, "shard">[];
+  /** Whether this run or an earlier one of its batch has used unfetched data. */
+  isInDoubt(): boolean;
+  /** Makes the coordinator repeat the run, even if its guesses were right. */
+  reject(): void;
   /** Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which may also be sent in parts. */
   stepEnded(isDivisible: boolean): void;
 }

@@ -20,6 +20,7 @@ import { PRELUDE } from "./prelude.ts";
 import { REDIS_LIBRARY } from "./redis-library.ts";
 import { type CompiledFunction, readFunctions } from "./registered-functions.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
+import { SavedVariables } from "./saved-variables.ts";
 import type { Script } from "./script.ts";
 import type { ScriptLimits } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
@@ -36,6 +37,8 @@ export interface ScriptRun {
   readonly argv: readonly Uint8Array[];
   /** The command is EVAL_RO, EVALSHA_RO or FCALL_RO. */
   readonly isRead: boolean;
+  /** The call may be discarded, so `endTentativeCalls` must follow. */
+  readonly isTentative?: boolean;
 }
 
 interface CompiledScript {
@@ -69,6 +72,7 @@ export class LuaInterpreter {
   readonly #collector = new CollectorSettings();
   readonly #scripts = new Map<string, CompiledScript>();
   readonly #libraries = new Map<string, ReadonlyMap<string, CompiledFunction>>();
+  readonly #saved: SavedVariables;
   /** References to the functions of the prelude. */
   readonly #run: number;
   readonly #compile: number;
@@ -87,6 +91,7 @@ export class LuaInterpreter {
     this.#json = new JsonLibrary(this.#stack);
     this.#openLibraries();
     this.#runPrelude();
+    this.#saved = new SavedVariables(this.#stack);
     this.#loadLibrary = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
@@ -100,6 +105,11 @@ export class LuaInterpreter {
       else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
       else this.#execute(script, run, writer);
     });
+  }
+
+  /** Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether it has undone anything. */
+  endTentativeCalls(undoes: () => boolean): boolean {
+    return !this.#saved.isEmpty && this.#saved.end(undoes(), (sha) => this.#unload(sha));
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
@@ -146,6 +156,7 @@ export class LuaInterpreter {
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
+    if (registered !== undefined && run.isTentative) this.#saved.save(run.script.sha, reference);
     this.#setArguments(registered === undefined ? run : undefined);
     module.lua_rawgeti(state, REGISTRY, this.#run);
     module.lua_rawgeti(state, REGISTRY, reference);
@@ -226,6 +237,13 @@ export class LuaInterpreter {
     return functions;
   }
 
+  #unload(sha: string): void {
+    const { module, state } = this.#stack;
+    for (const { reference } of this.#libraries.get(sha)!.values())
+      module.luaL_unref(state, REGISTRY, reference);
+    this.#libraries.delete(sha);
+  }
+
   /** Calls a function of the prelude. These functions return the errors of scripts as values. */
   #callPrelude(results: number, args = 1): void {
     const stack = this.#stack;
@@ -276,6 +294,6 @@ export class LuaInterpreter {
         return 0;
       },
     });
-    this.#callPrelude(3);
+    this.#callPrelude(5);
   }
 }

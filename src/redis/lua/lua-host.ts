@@ -8,7 +8,7 @@ import { type Script, scriptOf } from "./script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 import { parseLibraryShebang } from "./shebang.ts";
 
-/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Call its methods within `WorkMeter.measure`. */
+/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Run and check scripts within `WorkMeter.measure`. */
 export class LuaHost {
   readonly #work: WorkMeter;
   readonly #create: () => LuaInterpreter;
@@ -24,6 +24,11 @@ export class LuaHost {
   /** See `LuaInterpreter.run`. */
   run(run: ScriptRun, writer: RespWriter): void {
     this.#use((interpreter) => interpreter.run(run, writer));
+  }
+
+  /** See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of `WorkMeter.measure`. */
+  endTentativeCalls(undoes: () => boolean): boolean {
+    return this.#interpreter?.endTentativeCalls(undoes) ?? false;
   }
 
   /** The error reply for a script that does not compile within the limits; `undefined`: it does. */

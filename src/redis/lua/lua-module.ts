@@ -15,6 +15,7 @@ export interface LuaModule {
   luaL_newstate(): Pointer;
   luaL_loadbuffer(state: Pointer, text: Pointer, length: number, name: Pointer): number;
   luaL_ref(state: Pointer, table: number): number;
+  luaL_unref(state: Pointer, table: number, reference: number): void;
   luaopen_base(state: Pointer): number;
   luaopen_table(state: Pointer): number;
   luaopen_string(state: Pointer): number;

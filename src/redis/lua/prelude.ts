@@ -1,16 +1,18 @@
 import { REDIS_VERSION } from "../version.ts";
 import { FUNCTION_PRELUDE } from "./function-prelude.ts";
+import { VARIABLES_PRELUDE } from "./variables-prelude.ts";
 
 /**
  * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes every table that scripts
- * can reach read-only. It returns the functions that run a script, compile one, and load a library.
+ * can reach read-only. It returns the functions that run a script, compile one, load a library, and save and restore its variables.
  */
 
 const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);
 
 export const PRELUDE = `
 local host = ...
-local getinfo = debug.getinfo
+local getinfo, getupvalue, setupvalue = debug.getinfo, debug.getupvalue, debug.setupvalue
+local rawMetatable, setRawMetatable = debug.getmetatable, debug.setmetatable
 local rawget, setfenv, type, xpcall = rawget, setfenv, type, xpcall
 
 for name in ('debug dofile loadfile print getfenv setfenv newproxy'):gmatch('%a+') do _G[name] = nil end
@@ -48,6 +50,7 @@ setmetatable(_G, {
 
 local frozen = {}
 local function freeze(value)
+  if type(value) == 'function' then frozen[value] = true end
   if type(value) ~= 'table' or frozen[value] then return end
   frozen[value] = true
   host.setReadOnly(value)
@@ -86,5 +89,6 @@ local function compile(text)
   return loadstring(text, '@user_script')
 end
 ${FUNCTION_PRELUDE}
-return run, compile, loadLibrary
+${VARIABLES_PRELUDE}
+return run, compile, loadLibrary, saveVariables, endSaving
 `;

@@ -60,6 +60,8 @@ export class Execution implements Environment, ScriptCaller {
   /** Whether no command since the savepoint could write or publish. */
   isRead = true;
   mayBlock = false;
+  /** Whether the runner or the coordinator may discard the current step and run it again. */
+  isTentative = false;
   /** What the last command waits for. */
   wait: Wait | undefined;
   /**
@@ -207,7 +209,10 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   runScript({ script, functionName, keys, argv, isRead }: Omit<ScriptRun, "caller">): void {
-    this.#lua.run({ script, functionName, keys, argv, isRead, caller: this }, this.output);
+    this.#lua.run(
+      { script, functionName, keys, argv, isRead, isTentative: this.isTentative, caller: this },
+      this.output,
+    );
   }
 
   shards(): readonly ShardId[] {

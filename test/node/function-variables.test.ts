@@ -1,0 +1,68 @@
+/** A call of a function that is discarded and repeated leaves no trace in the variables of its library. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { keyPerShard } from "../support/server/groups.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+/** One key for each group. `B` exists and `C` does not. */
+const [A, B, C] = keyPerShard(4) as [string, string, string];
+let nodes: MemoryNode[];
+let client: RespClient;
+
+beforeAll(async () => {
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4 });
+  client = await RespClient.connect(nodes[0]!.port);
+  await client.call("SET", B, "7");
+});
+afterAll(async () => {
+  client.raw.close();
+  await nodes[0]!.node.stop();
+});
+
+/** Loads a function `f`, in which `get()` reads an undeclared key. */
+async function load(variables: string, body: string): Promise<void> {
+  const code = `#!lua name=library\n${variables}
+    redis.register_function('f', function(keys, args)
+      local function get() return redis.call('get', args[1]) end
+      ${body}
+    end)`;
+  expect(await client.call("FUNCTION", "LOAD", "REPLACE", code)).toEndWith("library");
+}
+
+const call = (key: string): string[] => ["FCALL", "f", "1", A, key];
+
+test.each([
+  ["an upvalue", "local limit", "limit = limit or get() or 'unset' return limit"],
+  ["a table", "local t = {{}}", "t[1].limit = t[1].limit or get() or 'unset' return t[1].limit"],
+  ["a metatable", "local t = {}", "return t.x or setmetatable(t, {__index = {x = get() or 'unset'}}).x"],
+  [
+    "a coroutine",
+    "local co",
+    `co = co or coroutine.wrap(function(x) while true do coroutine.yield(x) end end)
+     if args[1] ~= keys[1] then return co(get() or 'unset') end`,
+  ],
+  [
+    "a large table",
+    "local t = {} for i = 1, 30000 do t[i] = i end",
+    "t.x = t.x or get() or 'unset' return t.x",
+  ],
+])("%s never keeps a guess about a key of another group", async (name, variables, body) => {
+  await load(variables, body);
+  if (name === "a coroutine") await client.call(...call(A));
+  for (let i = 0; i < 2; i++) expect(await client.call(...call(B))).toBe("$1\r\n7");
+});
+
+test("a counter counts each call once", async () => {
+  await load("local n = 0 local function count() n = n + 1 end", "count() get() return n");
+  const keys = [A, B, C, A, B, B, C, C];
+  for (const [i, key] of keys.entries()) expect(await client.call(...call(key))).toBe(`:${i + 1}`);
+  expect((await client.pipeline([["MULTI"], call(A), call(B), call(C), ["EXEC"]])).at(-1)).toBe(
+    "*3\r\n:9\r\n:10\r\n:11",
+  );
+  expect(await client.pipeline(keys.map(call))).toEqual(keys.map((_, i) => `:${i + 12}`));
+});
+
+test("a library with a large state is not reset by every call", async () => {
+  await load("local n, t = 0, {} for i = 1, 5000 do t[i] = i end", "n = n + 1 get() return t[n]");
+  for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${i}`);
+});
