@@ -14,6 +14,8 @@ export class SavedVariables {
   readonly #end: number;
   /** By the hash of each library that was called: whether its copy is complete. */
   readonly #called = new Map<string, boolean>();
+  /** The functions whose variables could not be copied. A new attempt is made only after a discarded call. */
+  readonly #uncopied = new Set<number>();
   readonly #waryCallsLeft = new Map<string, number>();
 
   /** Pops the prelude's `endSaving` and `saveVariables`. */
@@ -29,6 +31,7 @@ export class SavedVariables {
 
   /** Precedes a call of the function with this index in the registry. */
   save(library: string, reference: number): void {
+    if (this.#uncopied.has(reference)) this.#called.set(library, false);
     if (this.#called.get(library) === false) return;
     const stack = this.#stack;
     const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
@@ -36,7 +39,9 @@ export class SavedVariables {
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#save);
     stack.module.lua_rawgeti(stack.state, REGISTRY, reference);
     stack.pushNumber(callsLeft > 0 ? WARY_VALUES_MAX : VALUES_MAX);
-    this.#called.set(library, this.#call(2));
+    const isComplete = this.#call(2);
+    this.#called.set(library, isComplete);
+    if (!isComplete) this.#uncopied.add(reference);
   }
 
   /** Drops the copies. With `restores`, it first undoes the calls, and unloads the libraries for which it cannot. Returns whether that changed anything. */
@@ -50,6 +55,7 @@ export class SavedVariables {
       if (!isComplete) unload(library);
       hasChanged ||= !isComplete;
     }
+    if (hasChanged) this.#uncopied.clear();
     this.#called.clear();
     return hasChanged;
   }

@@ -9,39 +9,45 @@ export const VARIABLES_PRELUDE = `
 local saved, isSaved = {}, {}
 local CAN_CHANGE = {table = true, ['function'] = true, thread = true}
 
+local function reach(object)
+  if frozen[object] or isSaved[object] then return end
+  isSaved[object] = true
+  saved[#saved + 1] = {object = object, copy = false, metatable = false, upvalues = false}
+end
+
 local function saveVariables(callback, valuesMax)
   local position, values = #saved, 0
-  local function reach(value)
-    values = values + 1
-    if not CAN_CHANGE[type(value)] or frozen[value] or isSaved[value] then return end
-    isSaved[value] = true
-    saved[#saved + 1] = {object = value}
-  end
   reach(callback)
   while position < #saved do
     position = position + 1
     local entry, copy = saved[position], {}
     local object = entry.object
-    if type(object) == 'table' then
+    local kind = type(object)
+    if kind == 'table' then
       for key, value in next, object do
-        copy[key] = value
-        reach(key)
-        reach(value)
+        copy[key], values = value, values + 2
         if values > valuesMax then return false end
+        if CAN_CHANGE[type(key)] then reach(key) end
+        if CAN_CHANGE[type(value)] then reach(value) end
       end
       entry.metatable = rawMetatable(object)
-      reach(entry.metatable)
-    else
-      local info = type(object) == 'function' and getinfo(object, 'Su')
-      if not info or (info.what == 'C' and info.nups > 0) then return false end
-      for i = 1, info.nups do
-        copy[i] = select(2, getupvalue(object, i))
-        reach(copy[i])
+      if entry.metatable then reach(entry.metatable) end
+    elseif kind == 'function' then
+      local count, name, value = 0, getupvalue(object, 1)
+      -- Lua does not show the upvalues of a C function.
+      if not name and getinfo(object, 'u').nups > 0 then return false end
+      while name do
+        count = count + 1
+        copy[count] = value
+        if CAN_CHANGE[type(value)] then reach(value) end
+        name, value = getupvalue(object, count + 1)
       end
-      entry.upvalues = info.nups
+      entry.upvalues, values = count, values + count
+      if values > valuesMax then return false end
+    else
+      return false
     end
     entry.copy = copy
-    if values > valuesMax then return false end
   end
   return true
 end
