@@ -101,12 +101,31 @@ test.each([
   ["twice.csv", "id,name,name\n1,a,b\n", BY_ID, 1, 'two columns have the name "name"'],
   ["unnamed.csv", "id,name\n1,a\n", [], 1, "Each row then becomes a hash"],
   ["comment.json", '// users\n[{"key":"1"}]', ["--whole-rows"], 1, "the file must begin with [ or {"],
-  ["object.json", '{"1":{"name":"Ada"}}', ["--whole-rows"], 1, "the file is one object"],
+  ["ttl.csv", "key,value\n1,a\n", ["--ttl-column", "ttl"], 1, 'the header has no column "ttl"'],
   ["both.csv", "key,a\n1,a\n", ["--whole-rows", "--value-column", "a"], 2, "cannot be combined"],
   ["dump.rdb", "", ["--whole-rows"], 2, "needs a CSV or JSON file"],
 ])("%s is refused", async (name, content, options, code, message) => {
   const found = await load(name, content, ...options);
   expect([found.code, found.errors, found.stored]).toEqual([code, expect.stringContaining(message), {}]);
+});
+
+test.each([
+  ["ttl.csv", "id,TTL\na,3600\nb,\nc,-1\nd,0\ne,1900000000\n"],
+  [
+    "ttl.jsonl",
+    [3600, null, -1, 0, 19e8].map((ttl, at) => JSON.stringify({ id: "abcde"[at], ttl })).join("\n"),
+  ],
+])("a column of %s becomes the time to live", async (name, content) => {
+  const { result } = await load(name, content, ...BY_ID, "--ttl-column", "ttl", "--key-prefix", name);
+  const client = await cluster().connect();
+  const seconds = await Promise.all([..."abc"].map((key) => client.command<number>(["TTL", name + key])));
+  expect([result.skipped, Math.ceil(seconds[0]! / 3600), ...seconds.slice(1)]).toEqual([2, 1, -1, -1]);
+});
+
+test("a repeated key is reported with both lines", async () => {
+  const { code, errors, stored, result } = await load("again.csv", "key,value\n1,a\n1,b\n");
+  expect([code, stored, result.repeated]).toEqual([0, { 1: "a" }, 1]);
+  expect(errors).toContain("line 3 repeats the key of line 2");
 });
 
 test("a dry run shows the prefixed keys, and only --replace replaces a whole hash", async () => {

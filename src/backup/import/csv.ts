@@ -4,16 +4,18 @@ import { parse } from "csv-parse/sync";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
-import type { Item, Value } from "../items.ts";
+import { type Item, Refusal, type Value } from "../items.ts";
 import type { Job, JobError } from "../job.ts";
 import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
+import { expiryOf } from "./time-to-live.ts";
 
 interface Header {
   readonly names: readonly string[];
   readonly keyAt: number;
   /** `undefined`: whole rows become hashes. */
   readonly valueAt: number | undefined;
+  readonly ttlAt?: number;
   /** The positions of the columns that are imported. */
   readonly used: readonly number[];
   readonly delimiter: string;
@@ -46,7 +48,7 @@ export async function* csvSource(
   const pieces = readText(path, job, options.encoding);
   try {
     const start = await peek(pieces, ({ length }) => length >= HEADER_CHARACTERS_MAX);
-    const header = findHeader(start, options);
+    const header = withTtlColumn(findHeader(start, options), options);
     const used = new Set(header.used);
     const unused = header.names.filter((name, at) => name !== "" && !used.has(at));
     if (unused.length > 0)
@@ -93,6 +95,15 @@ function findHeader(start: string, options: SourceOptions): Header {
     widest.line,
     `found no header with the columns "${keyColumn}" and ${second}; ${found}. Add a header, or name the column of the keys with --key-column. Each row then becomes a hash, unless --value-column names one column`,
   );
+}
+
+function withTtlColumn(header: Header, { ttlColumn }: SourceOptions): Header {
+  if (ttlColumn === undefined) return header;
+  const { names, line } = header;
+  const ttlAt = columnOf(names, ttlColumn, line);
+  if (ttlAt < 0)
+    throw badInput(line, `the header has no column "${ttlColumn}", only ${shorten(JSON.stringify(names))}`);
+  return { ...header, ttlAt, used: [...new Set([...header.used, ttlAt])] };
 }
 
 function withDistinctNames(header: Header): Header {
@@ -152,6 +163,7 @@ async function* readRows(
         isCut && hasNoText(record.at(-1)!, header) ? record.slice(0, -1) : record,
         header,
         line,
+        job,
       );
       if (item !== undefined) items.push(item);
       if (item?.kind === "key") last = { cells: record, line };
@@ -203,8 +215,8 @@ function problemOf({ code }: CsvError): string {
   return code === "CSV_QUOTE_NOT_CLOSED" ? OPEN_QUOTE : "text follows the closing quote of a cell";
 }
 
-function itemOf(cells: readonly string[], header: Header, line: number): Item | undefined {
-  const { names, keyAt, used, delimiter } = header;
+function itemOf(cells: readonly string[], header: Header, line: number, job: Job): Item | undefined {
+  const { names, keyAt, ttlAt, used, delimiter } = header;
   if (cells.every((cell) => cell.trim() === "")) return undefined;
   // Files that were joined repeat the header.
   if (used.every((at) => cells[at]?.trim() === names[at])) return undefined;
@@ -217,14 +229,20 @@ function itemOf(cells: readonly string[], header: Header, line: number): Item | 
     );
   const key = cells[keyAt]!;
   if (key === "") return refused("the key is empty");
-  return {
-    kind: "key",
-    keyspace: undefined,
-    key: utf8(key),
-    value: valueOfRow(cells, header),
-    expiresAtMs: undefined,
-    line,
-  };
+  try {
+    const expiresAtMs = ttlAt === undefined ? undefined : expiryOf(cells[ttlAt]!, job);
+    return {
+      kind: "key",
+      keyspace: undefined,
+      key: utf8(key),
+      value: valueOfRow(cells, header),
+      expiresAtMs,
+      line,
+    };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return refused(error.message);
+  }
 }
 
 function valueOfRow(cells: readonly string[], { names, valueAt, used }: Header): Value {

@@ -1,6 +1,7 @@
 import type { KeyItem } from "../items.ts";
 import type { Job } from "../job.ts";
 import { Refusals } from "../refusals.ts";
+import { RepeatedKeys } from "./repeated-keys.ts";
 
 export interface SampleKey {
   readonly keyspace: string;
@@ -18,6 +19,8 @@ const SAMPLE_BYTES_MAX = 1024;
 export class ImportTally {
   written = 0;
   existing = 0;
+  /** The part of `existing` that repeats an earlier key of the file. */
+  repeated = 0;
   expired = 0;
   readonly libraries = { written: 0, existing: 0 };
   /** The written keys by keyspace and type. */
@@ -25,14 +28,18 @@ export class ImportTally {
   /** The first written keys. */
   readonly sample: SampleKey[] = [];
   readonly refusals: Refusals;
+  readonly repeats: RepeatedKeys;
 
   constructor(job: Job) {
     this.refusals = new Refusals(job);
+    this.repeats = new RepeatedKeys(job);
   }
 
-  count(keyspace: string, { key, value, expiresAtMs }: KeyItem, type: string, isWritten: boolean): void {
+  count(keyspace: string, item: KeyItem, type: string, isWritten: boolean): void {
+    const { key, value, expiresAtMs } = item;
     if (!isWritten) {
       this.existing++;
+      if (this.repeats.has(item)) this.repeated++;
       return;
     }
     if (this.written++ < SAMPLE_KEYS)

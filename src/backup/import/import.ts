@@ -117,6 +117,7 @@ class Importer {
       this.#tally.expired++;
       return undefined;
     }
+    this.#tally.repeats.note(keyspace, item);
     const refuse = (error: unknown): undefined =>
       void this.#tally.refusals.addError({ ...item, keyspace }, error);
     try {

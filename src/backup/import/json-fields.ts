@@ -105,7 +105,7 @@ export class JsonFields {
 }
 
 /** Like `fieldOf`, for a member that may be invalid. The value is not checked. Throws `Refusal`. */
-function checkedFieldOf(member: string): [name: string, json: string] {
+export function checkedFieldOf(member: string): [name: string, json: string] {
   const label = LABEL.exec(member);
   if (label === null)
     throw new Refusal(`expected a field, but found ${shorten(member.trim(), 40) || "nothing"}`);

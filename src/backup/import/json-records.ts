@@ -8,6 +8,7 @@ import { type Collection, type Item, type KeyItem, Refusal, type Value } from ".
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { expectedNames, JsonFields } from "./json-fields.ts";
+import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
 import type { Batch, SourceOptions } from "./source.ts";
@@ -24,6 +25,8 @@ const CONTINUED = /"more"\s*:\s*true/i;
 
 export class RecordReader {
   readonly #job: Job;
+  readonly #rules: JsonRules;
+  readonly #keeps = (value: unknown): boolean => this.#rules.keeps(value, this.#line);
   readonly #pages: AsyncIterator<readonly JsonRecord[]>;
   readonly #keyField: string;
   readonly #valueField: string;
@@ -38,18 +41,16 @@ export class RecordReader {
   /** The collection whose next record must follow. */
   #continued: KeyItem | undefined;
 
-  constructor(
-    job: Job,
-    pages: AsyncIterator<readonly JsonRecord[]>,
-    { keyColumn, valueColumn }: SourceOptions,
-  ) {
+  constructor(job: Job, pages: AsyncIterator<readonly JsonRecord[]>, options: SourceOptions) {
+    const { keyColumn, valueColumn, ttlColumn } = options;
+    this.#rules = new JsonRules(job, options);
     this.#job = job;
     this.#pages = pages;
     this.#keyField = plainName(keyColumn ?? "key");
     this.#valueField = plainName(valueColumn ?? "value");
     this.#isForeign = keyColumn !== undefined || valueColumn !== undefined;
     const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
-    this.#usedFields = expectedNames(used);
+    this.#usedFields = expectedNames(ttlColumn === undefined ? used : [...used, ttlColumn]);
   }
 
   async *batches(): AsyncGenerator<Batch, void> {
@@ -96,7 +97,7 @@ export class RecordReader {
   #itemOf(fields: JsonFields): Item | undefined {
     if (!fields.has(this.#keyField)) return this.#otherItemOf(fields);
     if (!fields.has(this.#valueField)) throw missing(this.#valueField, "--value-column", fields);
-    if (fields.get(this.#keyField) === undefined) throw new Refusal("the key is null");
+    const key = this.#rules.keyOf(fields, this.#keyField, this.#line);
     this.#noteUnused(fields);
     const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
     const type = own("type") === undefined ? "string" : typeOf(fields);
@@ -104,7 +105,6 @@ export class RecordReader {
     const isContinued = type !== "string" && own("more") === true;
     const hasParts = isContinued || (type !== "string" && fields.isLong(this.#valueField));
     const keyspace = keyspaceOf(own("keyspace"));
-    const key = bytesOf(fields.exact(this.#keyField, "string"));
     let content: unknown;
     try {
       if (!hasParts) content = fields.exact(this.#valueField, type);
@@ -112,19 +112,24 @@ export class RecordReader {
       if (!(error instanceof Oversized)) throw error;
       return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
     }
+    if (type === "string" && !this.#keeps(content)) return undefined;
     let value: Value;
     if (hasParts) value = { type: "parts", parts: this.#parts(fields, type) };
     else
       value =
-        type === "string" ? { type, bytes: bytesOf(content) } : collectionOf(type, content, own("stream"));
+        type === "string"
+          ? { type, bytes: bytesOf(content) }
+          : collectionOf(type, content, own("stream"), this.#keeps);
     const item: KeyItem = {
       kind: "key",
       keyspace,
       key,
       value,
-      expiresAtMs: deadline === undefined ? undefined : integerOf(deadline),
+      expiresAtMs: deadline === undefined ? this.#rules.expiryOf(fields, this.#line) : integerOf(deadline),
       siblings:
-        own("siblings") === undefined ? undefined : arrayOf(fields.exact("siblings", "list")).map(bytesOf),
+        own("siblings") === undefined
+          ? undefined
+          : arrayOf(fields.exact("siblings", "list")).filter(this.#keeps).map(bytesOf),
       line: this.#line,
     };
     if (isContinued) this.#continued = item;
@@ -135,7 +140,7 @@ export class RecordReader {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
       for (const content of fields.exactParts("value", type)) {
-        const part = collectionOf(type, content, fields.get("stream"));
+        const part = collectionOf(type, content, fields.get("stream"), this.#keeps);
         length += (part.elements as readonly unknown[]).length;
         if (part.type !== "stream" || fields.has("stream")) yield part;
         else yield { ...part, state: () => ({ ...part.state(), entriesAdded: length }) };

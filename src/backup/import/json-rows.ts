@@ -3,8 +3,9 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { checkedValue, expectedNames, JsonFields } from "./json-fields.ts";
+import { checkedFieldOf, checkedValue, expectedNames, JsonFields } from "./json-fields.ts";
 import { type JsonRecord, RecordReader } from "./json-records.ts";
+import { JsonRules } from "./json-rules.ts";
 import { fieldOf, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
 import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
@@ -28,8 +29,7 @@ export async function* recordsOrRows(
   while (first?.length === 0) first = (await pages.next()).value ?? undefined;
   if (first === undefined) return;
   const all = startingWith(first, pages);
-  if (options.hasWholeRows || (mayHaveRows(options) && !first.some(hasValue)))
-    for await (const page of all) yield rowsOf(page, options);
+  if (options.hasWholeRows || (mayHaveRows(options) && !first.some(hasValue))) yield* rows(job, all, options);
   else yield* new RecordReader(job, all, options).batches();
 }
 
@@ -42,18 +42,47 @@ function hasValue({ json }: JsonRecord): boolean {
   }
 }
 
-function* rowsOf(page: readonly JsonRecord[], { keyColumn = "key", hasWholeRows }: SourceOptions): Batch {
-  const expected = expectedNames([keyColumn, "value"]);
-  for (const { json, line } of page) {
+/** `hasNames`: the records are the fields of an object, whose names are the keys unless `--key-column` names another field. */
+export async function* rows(
+  job: Job,
+  pages: Pages,
+  options: SourceOptions,
+  hasNames = false,
+): AsyncGenerator<Batch, void> {
+  const rules = new JsonRules(job, options);
+  for await (const page of pages) yield rowsOf(page, rules, options, hasNames);
+}
+
+function* rowsOf(
+  page: readonly JsonRecord[],
+  rules: JsonRules,
+  options: SourceOptions,
+  hasNames: boolean,
+): Batch {
+  const { keyColumn = "key", ttlColumn, hasWholeRows } = options;
+  const expected = expectedNames([keyColumn, "value", ...(ttlColumn === undefined ? [] : [ttlColumn])]);
+  for (const { json: member, line } of page) {
     let item: Item;
     try {
+      const [name, json] = hasNames ? checkedFieldOf(member) : [undefined, member];
       if (json.length > ROW_FIELDS_MAX && !spansOf(json).drop(ROW_FIELDS_MAX).next().done)
         throw new Refusal(`the row has more than ${ROW_FIELDS_MAX} fields, which is the limit`);
       const fields = new JsonFields(json, expected);
       if (!hasWholeRows && fields.has("value")) throw badInput(line, HAS_VALUE);
-      const key = keyOf(fields, keyColumn);
+      const key =
+        name !== undefined && options.keyColumn === undefined
+          ? bytesOf(name)
+          : keyOf(fields, keyColumn, rules, line);
+      if (key.length === 0) throw new Refusal("the key is empty");
       const value = { type: "hash", elements: elementsOf(json) } as const;
-      item = { kind: "key", keyspace: undefined, key, value, expiresAtMs: undefined, line };
+      item = {
+        kind: "key",
+        keyspace: undefined,
+        key,
+        value,
+        expiresAtMs: rules.expiryOf(fields, line),
+        line,
+      };
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       item = { kind: "refused", line, reason: error.message };
@@ -62,23 +91,21 @@ function* rowsOf(page: readonly JsonRecord[], { keyColumn = "key", hasWholeRows 
   }
 }
 
-function keyOf(fields: JsonFields, column: string): Uint8Array {
+function keyOf(fields: JsonFields, column: string, rules: JsonRules, line: number): Uint8Array {
   const name = plainName(column);
   if (!fields.has(name))
     throw new Refusal(
       `the record has no field "${column}", only ${shorten(JSON.stringify(fields.names))}; --key-column names another field`,
     );
-  if (fields.get(name) === undefined) throw new Refusal("the key is null");
-  const key = bytesOf(fields.exact(name, "string"));
-  if (key.length === 0) throw new Refusal("the key is empty");
-  return key;
+  return rules.keyOf(fields, name, line);
 }
 
 /** A null is left out. As in `JSON.parse`, the last value of a repeated name counts. */
 function* elementsOf(json: string): Generator<[field: Uint8Array, value: Uint8Array], void> {
   const texts = new Map<string, string>();
   for (const [from, end] of spansOf(json)) {
-    texts.set(...fieldOf(json.slice(from, end).trim()));
+    const member = json.slice(from, end).trim();
+    if (member !== "") texts.set(...fieldOf(member));
   }
   for (const [name, text] of texts)
     if (text !== "null") yield [bytesOf(name), bytesOf(exactValue(checkedValue(text), 0))];

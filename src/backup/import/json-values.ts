@@ -19,6 +19,8 @@ export const DEPTHS: Readonly<Record<string, number>> = {
   stream: 3,
 };
 
+type Keeps = (value: unknown) => boolean;
+
 export const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
 
 /** Whether a parsed value is the same as its `exactValue`, which is slower. */
@@ -34,7 +36,7 @@ export function isExact(value: unknown, depth: number, type = ""): boolean {
 }
 
 /**
- * Parses `depth` levels of valid JSON, and makes objects arrays of pairs. Below that, a string or `{"base64": "..."}` is parsed, and any other
+ * Parses `depth` levels of valid JSON, and makes objects arrays of pairs. Below that, a string, null or `{"base64": "..."}` is parsed, and any other
  * value becomes its text.
  */
 export function exactValue(json: string, depth: number): unknown {
@@ -44,27 +46,31 @@ export function exactValue(json: string, depth: number): unknown {
     return membersOf(json)
       .map(fieldOf)
       .map(([name, value]) => [name, exactValue(value, depth - 2)]);
-  return json.startsWith('"') || BASE64.test(json) ? JSON.parse(json) : compact(json);
+  return json.startsWith('"') || json === "null" || BASE64.test(json) ? JSON.parse(json) : compact(json);
 }
 
 export function bytesOf(value: unknown): Uint8Array {
-  return bytesFromJson(value) ?? unexpected("valid Unicode or base64", value);
+  return bytesFromJson(value === null ? "null" : value) ?? unexpected("valid Unicode or base64", value);
 }
 
-/** `stream`: the counters and groups of a stream, if the record has them. */
-export function collectionOf(type: string, value: unknown, stream: unknown): Collection {
-  if (type === "list" || type === "set") return { type, elements: arrayOf(value).map(bytesOf) };
+/** `stream`: the counters and groups of a stream, if the record has them. `keeps` selects the elements, and the fields by their values. */
+export function collectionOf(type: string, value: unknown, stream: unknown, keeps: Keeps): Collection {
+  if (type === "list" || type === "set") return { type, elements: arrayOf(value).filter(keeps).map(bytesOf) };
   if (type === "hash") {
-    const elements = arrayOf(value).map(hashFieldOf);
+    const elements = arrayOf(value)
+      .filter((field) => !Array.isArray(field) || keeps(field[1]))
+      .map(hashFieldOf);
     return { type, elements, hasDeadlines: elements.some((field) => field.length === 3) };
   }
   const pairs = arrayOf(value).map(pairOf);
   if (type === "zset")
     return {
       type,
-      elements: pairs.map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
+      elements: pairs
+        .filter(([member]) => keeps(member))
+        .map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
     };
-  const elements = pairs.map(([id, fields]) => entryOf(id, fields));
+  const elements = pairs.map(([id, fields]) => entryOf(id, fields, keeps));
   const state: RdbStreamState =
     stream === undefined
       ? {
@@ -103,8 +109,10 @@ function scoreOf(score: unknown): number {
   return typeof score === "number" ? score : (parseDouble(bytesOf(score)) ?? unexpected("a score", score));
 }
 
-function entryOf(id: unknown, value: unknown): RdbEntry {
-  const fields = arrayOf(value).flat();
+function entryOf(id: unknown, value: unknown, keeps: Keeps): RdbEntry {
+  const fields = arrayOf(value)
+    .flat()
+    .filter((_, at, all) => keeps(all[at % 2 === 0 ? at + 1 : at]));
   if (fields.length === 0 || fields.length % 2 === 1) unexpected("fields and their values", value);
   return { id: idOf(id), fields: fields.map(bytesOf) };
 }

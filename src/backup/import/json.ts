@@ -4,9 +4,10 @@ import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
 import type { JsonRecord } from "./json-records.ts";
-import { recordsOrRows } from "./json-rows.ts";
+import { recordsOrRows, rows } from "./json-rows.ts";
+import { JsonRules } from "./json-rules.ts";
 import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
-import { fieldOf, MemberScanner } from "./json-text.ts";
+import { fieldOf, MemberScanner, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
 import type { Batch, Source, SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, RECORD_CHARACTERS_MAX, readText, startingWith } from "./text-file.ts";
@@ -15,6 +16,9 @@ const START_CHARACTERS = 16 * 1024 * 1024;
 const TOO_LONG = `the record has more than ${RECORD_CHARACTERS_MAX} characters`;
 /** A line that is a whole object, followed by another line. */
 const LINES = /^\s*\{[^\r\n]*\}[ \t]*[\r\n]\s*\{/;
+/** The start of a field whose value is an array of objects, up to the bracket. */
+const ROWS_FIELD = /^\s*("[^"]*")\s*:\s*\[(?=\s*\{)/;
+const ROWS_START_CHARACTERS = 1024 * 1024;
 
 /** `format` decides about a file that has a single object. */
 export function jsonSource(format: "json" | "jsonl"): Source {
@@ -27,7 +31,8 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       // `membersOfFile` names the fault of a .json file that begins with other text.
       const hasArray = format === "json" ? !/^\s*\{/.test(start) : /^\s*\[/.test(start);
       if (hasArray) yield* recordsOrRows(job, membersOfFile(pieces), options);
-      else if (format === "json" && !LINES.test(start)) yield* keysOfObject(pieces, job, options);
+      else if (format === "json" && !LINES.test(start))
+        yield* (options.hasWholeRows ? rowsOfObject : keysOfObject)(pieces, job, options);
       else yield* recordsOrRows(job, linesOf(pieces), options);
     } finally {
       await file.return();
@@ -40,18 +45,42 @@ function hasSecondLine(text: string): boolean {
   return (text.includes("\n") || text.includes("\r")) && /\S[ \t]*[\r\n]\s*\S/.test(text);
 }
 
+/** The rows of a file with one object are its first array of objects, as in `{"users": [...]}`, or else its fields. */
+async function* rowsOfObject(
+  file: AsyncGenerator<string, void>,
+  job: Job,
+  options: SourceOptions,
+): AsyncGenerator<Batch, void> {
+  const start = await peek(file, ({ length }) => length >= ROWS_START_CHARACTERS);
+  const pieces = startingWith(start, file);
+  const brace = start.indexOf("{");
+  const fieldStarts = [1, ...spansOf(start.slice(brace)).map(([, end]) => end + 1)].map((at) => brace + at);
+  const at = fieldStarts.find((from) => ROWS_FIELD.test(start.slice(from)));
+  if (at === undefined) return yield* rows(job, membersOfFile(pieces), options, true);
+  const [label, name] = ROWS_FIELD.exec(start.slice(at))!;
+  const noteOthers = (): void =>
+    job.warn(`the rows are in the field ${shorten(name!)}; the file's other fields are not imported`);
+  yield* rows(
+    job,
+    membersOfFile(pieces, { from: at + label.length, hasOthers: at > brace + 1, noteOthers }),
+    options,
+  );
+}
+
 /** Each field of the file's one object is a key. Warns if the user has probably meant something else. */
 async function* keysOfObject(
   pieces: AsyncIterable<string>,
   job: Job,
-  { keyColumn, valueColumn, hasWholeRows }: SourceOptions,
+  options: SourceOptions,
 ): AsyncGenerator<Batch, void> {
-  if (hasWholeRows)
-    throw badInput(1, "the file is one object; to import rows, make their array the whole file");
+  const { keyColumn, valueColumn, ttlColumn } = options;
+  if (ttlColumn !== undefined)
+    throw badInput(1, "the file is one object, so --ttl-column needs --whole-rows");
+  const rules = new JsonRules(job, options);
   const hasColumns = keyColumn !== undefined || valueColumn !== undefined;
   if (hasColumns)
     job.warn(
-      "the file is one object, so each of its fields becomes a key, and --key-column and --value-column are ignored; to import records, make their array the whole file",
+      "the file is one object, so each of its fields becomes a key, and --key-column and --value-column are ignored; to import records, make their array the whole file, or pass --whole-rows",
     );
   const unseen = new Set(hasColumns ? [] : ["key", "value"]);
   const noteName = (name: string): void => {
@@ -60,7 +89,7 @@ async function* keysOfObject(
         'the file is one object, so its fields "key" and "value" become two keys; to import it as one record, put it between [ and ]',
       );
   };
-  for await (const page of membersOfFile(pieces)) yield keysOf(page, noteName);
+  for await (const page of membersOfFile(pieces)) yield keysOf(page, rules, noteName);
 }
 
 async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecord[], void> {
@@ -81,10 +110,25 @@ async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecor
   yield recordsOf([rest]);
 }
 
-/** The members of the array or object that the file holds. */
-async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecord[], void> {
+/** An array that is a field of the file's object. */
+interface InnerArray {
+  /** The offset of its first member in the first piece. */
+  readonly from: number;
+  /** Whether other fields precede it. */
+  readonly hasOthers: boolean;
+  /** Called at the end of the object if it has other fields. */
+  noteOthers(): void;
+}
+
+/** The members of the array or object that the file holds, or those of `inner`. */
+async function* membersOfFile(
+  pieces: AsyncIterable<string>,
+  inner?: InnerArray,
+): AsyncGenerator<JsonRecord[], void> {
   const scanner = new MemberScanner();
   let state: "before" | "inside" | "after" = "before";
+  let isBehindInner = false;
+  let hasOthers = inner?.hasOthers;
   let line = 1;
   let rest = "";
   /** Counts the lines of `text`, and returns the line of its first token. */
@@ -101,6 +145,8 @@ async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<Jso
       const first = pass(from === 0 ? piece : piece.slice(0, from));
       if (from === 0) continue;
       if (!"[{".includes(piece[from - 1]!)) throw badInput(first, "the file must begin with [ or {");
+      if (inner !== undefined) pass(piece.slice(from, inner.from));
+      from = inner?.from ?? from;
       state = "inside";
     }
     while (state === "inside") {
@@ -108,8 +154,12 @@ async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<Jso
       if (end < 0) break;
       const text = rest + piece.slice(from, end);
       const record = { json: text.trim(), line: pass(text) };
-      if (record.json !== "") page.push(record);
-      if (piece[end] !== ",") state = "after";
+      if (isBehindInner) hasOthers ||= record.json !== "";
+      else if (record.json !== "") page.push(record);
+      if (piece[end] !== ",") {
+        if (inner === undefined || isBehindInner) state = "after";
+        isBehindInner = true;
+      }
       rest = "";
       from = end + 1;
     }
@@ -124,9 +174,10 @@ async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<Jso
   }
   if (state === "inside")
     throw badInput(pass(rest), "the file ends before this value, or the outermost bracket, is closed");
+  if (hasOthers) inner?.noteOthers();
 }
 
-function* keysOf(members: readonly JsonRecord[], noteName: (name: string) => void): Batch {
+function* keysOf(members: readonly JsonRecord[], rules: JsonRules, noteName: (name: string) => void): Batch {
   for (const { json, line } of members) {
     const object = `{${json}}`;
     try {
@@ -139,7 +190,7 @@ function* keysOf(members: readonly JsonRecord[], noteName: (name: string) => voi
     }
     const [name, value] = fieldOf(json);
     noteName(name);
-    yield keyOf(name, value, line);
+    if (value !== "null" || rules.keeps(null, line)) yield keyOf(name, value, line);
   }
 }
 

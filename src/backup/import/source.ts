@@ -18,6 +18,10 @@ export interface SourceOptions {
   /** The names of the columns of CSV, or of the fields of JSON records. */
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
+  /** The column or field with the seconds until a key expires. */
+  readonly ttlColumn?: string | undefined;
+  /** A JSON null is left out, instead of being stored as text. */
+  readonly omitsNulls?: boolean | undefined;
   /** Each row or record becomes a hash of all its columns or fields. */
   readonly hasWholeRows?: boolean | undefined;
   /** The separator of CSV. */

@@ -159,7 +159,10 @@ describe("JSON", () => {
     ["an array", "json", `[\n${records.join(",\n")}\n]\n`],
     ["an object", "json", `\ufeff{${fields.join(",")}}`],
   ])("%s: numbers and the order of fields stay", async (_, format, content) => {
-    expect(await read(format, content)).toEqual({ found: Object.entries(values), warnings: [] });
+    expect(await read(format, content)).toEqual({
+      found: Object.entries(values),
+      warnings: [expect.stringContaining("--omit-nulls")],
+    });
   });
 
   test("collections take objects, pairs and any value as an element", async () => {
@@ -204,6 +207,45 @@ describe("JSON", () => {
       warnings: [expect.stringContaining("as one record")],
     });
     expect((await read("json", '{"key":"a","other":"b"}')).warnings).toEqual([]);
+  });
+
+  test("a null is stored as text with one notice, or left out", async () => {
+    const lines = [
+      '{"key":"h","type":"hash","value":{"a":null,"b":"null"}}',
+      '{"key":"l","type":"list","value":[null,[null]]}',
+      '{"key":"s","value":null}',
+    ].join("\n");
+    expect(await read("jsonl", lines)).toEqual({
+      found: JSON.parse('[["h",[["a","null"],["b","null"]]],["l",["null","[null]"]],["s","null"]]'),
+      warnings: [expect.stringMatching(/^line 1: a null is stored/)],
+    });
+    expect(await read("jsonl", lines, { omitsNulls: true })).toEqual({
+      found: [
+        ["h", [["b", "null"]]],
+        ["l", ["[null]"]],
+      ],
+      warnings: [],
+    });
+    expect((await read("json", '{"a":null,"b":1}', { omitsNulls: true })).found).toEqual([["b", "1"]]);
+  });
+
+  test.each([{}, { valueColumn: "a" }])("a key that is an object causes one notice (%j)", async (options) => {
+    const lines = ['{"base64":"YQ=="}', '{"$oid":"65"}', "[1]"].map((id) => `{"_id":${id},"a":1}`);
+    expect((await read("jsonl", lines.join("\n"), { keyColumn: "_id", ...options })).warnings).toEqual([
+      expect.stringMatching(/^line 2: the key is a JSON object.*"\$oid"/),
+    ]);
+  });
+
+  test.each<[string, string | undefined, number]>([
+    ['{"users":[{"id":1},\n7]}', "id", 0],
+    ['{"errors":[],"meta":{"a":[{}]},"users": [ {"id":1},\n7]}', "id", 1],
+    ['{"users":[{"id":1},\n7],"orders":[{"id":2}]}', "id", 1],
+    ['{"1":{"id":1},\n"2":7}', undefined, 0],
+    ['{"ada":{"id":1},\n"2":7}', "id", 0],
+  ])("the rows of %j become hashes", async (content, keyColumn, notices) => {
+    const { found, warnings } = await read("json", content, { hasWholeRows: true, keyColumn });
+    expect(found).toEqual([["1", [["id", "1"]]], "2: expected an object, but found 7"]);
+    expect(warnings).toHaveLength(notices);
   });
 
   const oversized = `[${"[],".repeat(VALUE_BYTES_MAX / 3 + 1)}[]]`;

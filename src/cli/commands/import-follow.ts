@@ -22,6 +22,8 @@ const OTHER_OPTIONS = [
   "wholeRows",
   "keyColumn",
   "valueColumn",
+  "ttlColumn",
+  "omitNulls",
   "delimiter",
   "encoding",
 ];

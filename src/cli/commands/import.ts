@@ -30,6 +30,8 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     { flags: "--key-column <name>", summary: "column or field of the keys (default: key)" },
     { flags: "--value-column <name>", summary: "column or field of the values (default: value)" },
     { flags: "--whole-rows", summary: "store each row of CSV or JSON as a hash" },
+    { flags: "--ttl-column <name>", summary: "column or field of the seconds to live" },
+    { flags: "--omit-nulls", summary: "leave out JSON nulls instead of storing null" },
     { flags: "--delimiter <character>", summary: "separator of CSV (default: that of the header)" },
     { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
     ...SERVER_OPTIONS,
@@ -59,8 +61,13 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     const format = isRedisUrl(location) ? undefined : chosenFormat(IMPORT_FORMATS, location, options);
     const source = format?.source ?? serverSource(options);
     const sourceOptions = sourceOptionsOf(options);
-    if (sourceOptions.hasWholeRows && (format === undefined || format.name === "rdb"))
-      throw new UsageError("--whole-rows needs a CSV or JSON file.");
+    if (format === undefined || format.name === "rdb") {
+      if (sourceOptions.hasWholeRows) throw new UsageError("--whole-rows needs a CSV or JSON file.");
+      if (sourceOptions.ttlColumn !== undefined)
+        throw new UsageError("--ttl-column needs a CSV or JSON file.");
+    }
+    if (sourceOptions.omitsNulls && !format?.name.startsWith("json"))
+      throw new UsageError("--omit-nulls needs a JSON file.");
     const keyPrefix = bytesOf(options.keyPrefix);
     const isDryRun = options.dryRun === true;
     return {
@@ -100,13 +107,15 @@ function sourceOptionsOf(options: Options): SourceOptions {
     hasWholeRows: options.wholeRows === true,
     keyColumn: text("keyColumn"),
     valueColumn: text("valueColumn"),
+    ttlColumn: text("ttlColumn"),
+    omitsNulls: options.omitNulls === true,
     delimiter,
     encoding: text("encoding"),
   };
 }
 
 function importReply(tally: ImportTally, isDryRun: boolean): Reply {
-  const { written, existing, expired, libraries, keyspaces, sample, refusals } = tally;
+  const { written, existing, repeated, expired, libraries, keyspaces, sample, refusals } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
   if (libraries.written > 0)
     lines[0] += ` and ${counted(libraries.written, "function library", "function libraries")}`;
@@ -119,8 +128,10 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
   if (isDryRun && sample.length > 0)
     lines.push(written > sample.length ? "for example:" : "the keys:", ...sample.map(sampleLine));
   const kept = isDryRun ? "would keep" : "kept";
-  if (existing > 0)
-    lines.push(`${kept} ${counted(existing, "existing key")}; --replace overwrites existing keys`);
+  if (existing > repeated)
+    lines.push(`${kept} ${counted(existing - repeated, "existing key")}; --replace overwrites existing keys`);
+  if (repeated > 0)
+    lines.push(`left out ${counted(repeated, "repeated key")}; with --replace, the last value wins`);
   if (libraries.existing > 0)
     lines.push(
       `${kept} ${counted(libraries.existing, "existing function library", "existing function libraries")}`,
@@ -134,6 +145,7 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
       dryRun: isDryRun,
       written,
       existing,
+      repeated,
       expired,
       libraries,
       keyspaces: Object.fromEntries(keyspaces),

@@ -1,0 +1,59 @@
+import { shorten } from "../../lib/printable-text.ts";
+import { Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+import { plainName } from "./csv.ts";
+import type { JsonFields } from "./json-fields.ts";
+import { bytesOf } from "./json-values.ts";
+import type { SourceOptions } from "./source.ts";
+import { expiryOf } from "./time-to-live.ts";
+
+/** The rules for keys, nulls and times to live in one JSON file. A result that may surprise the user causes a notice at its first line. */
+export class JsonRules {
+  readonly #job: Job;
+  readonly #options: SourceOptions;
+  readonly #notices = new Set<string>();
+
+  constructor(job: Job, options: SourceOptions) {
+    this.#job = job;
+    this.#options = options;
+  }
+
+  /** `name` is a `plainName`. Throws `Refusal`. */
+  keyOf(fields: JsonFields, name: string, line: number): Uint8Array {
+    const parsed = fields.get(name);
+    if (parsed === undefined) throw new Refusal("the key is null");
+    const key = fields.exact(name, "string");
+    if (typeof parsed === "object" && typeof key === "string")
+      this.#notice(
+        "key",
+        line,
+        `the key is a JSON object or array, so its text becomes the key: ${shorten(key)}`,
+      );
+    return bytesOf(key);
+  }
+
+  /** Whether a value or an element is imported. */
+  keeps(value: unknown, line: number): boolean {
+    if (value !== null) return true;
+    if (this.#options.omitsNulls) return false;
+    this.#notice("null", line, 'a null is stored as the text "null"; --omit-nulls leaves nulls out');
+    return true;
+  }
+
+  /** The expiry time from the field of `--ttl-column`. Throws `Refusal`. */
+  expiryOf(fields: JsonFields, line: number): number | undefined {
+    const { ttlColumn } = this.#options;
+    if (ttlColumn === undefined) return undefined;
+    const name = plainName(ttlColumn);
+    if (!fields.has(name))
+      this.#notice("ttl", line, `the record has no field "${ttlColumn}", so it gets no time to live`);
+    const value = fields.get(name) ?? "";
+    return expiryOf(typeof value === "string" ? value : JSON.stringify(value), this.#job);
+  }
+
+  #notice(kind: "key" | "null" | "ttl", line: number, text: string): void {
+    if (this.#notices.has(kind)) return;
+    this.#notices.add(kind);
+    this.#job.warn(`line ${line}: ${text}`);
+  }
+}
