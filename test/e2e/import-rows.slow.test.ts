@@ -110,7 +110,7 @@ test.each([
 });
 
 test.each([
-  ["ttl.csv", "id,TTL\na,3600\nb,\nc,-1\nd,0\ne,1900000000\n"],
+  ["ttl.csv", "id,TTL\na,3.6E+03\nb,\nc,-1\nd,0\ne,1900000000\n"],
   [
     "ttl.jsonl",
     [3600, null, -1, 0, 19e8].map((ttl, at) => JSON.stringify({ id: "abcde"[at], ttl })).join("\n"),
