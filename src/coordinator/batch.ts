@@ -87,6 +87,7 @@ export class Batch {
     const { runs } = this;
     const startedMs = clock.nowMs();
     const isShared = this.#requests.length > 1 || hasSeveralSteps(this.#requests[0]!);
+    if (this.#requests[0]!.refusal !== undefined) this.#exhaust(this.#requests[0]!.refusal);
     await this.#fetch(this.#requests.map(({ declared, search }) => declared.concat(search.found)));
     this.#setTime();
     for (let round = 1; !isOver(); round++) {
@@ -185,11 +186,13 @@ export class Batch {
     const { env, timings } = this.#context.deps;
     // A further round would need a run after it, and the request may have waited for other batches.
     const isLate = env.clock.nowMs() + 2 * roundMs >= startedMs + PATIENCE * timings.waitMs;
-    const advice = "nothing was changed. Divide the work, or give its keys the same {hash tag}";
-    if (this.#keys.bytes > FETCHED_BYTES_MAX)
-      this.#keys.exhausted = `a step across Raft groups may read at most ${FETCHED_BYTES_MAX} bytes; ${advice}`;
+    if (this.#keys.bytes > FETCHED_BYTES_MAX) this.#exhaust(`may read at most ${FETCHED_BYTES_MAX} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)
-      this.#keys.exhausted = `a step across Raft groups must find its keys within ${timings.waitMs} ms; ${advice}`;
+      this.#exhaust(`must find its keys within ${timings.waitMs} ms`);
+  }
+
+  #exhaust(limit: string): void {
+    this.#keys.exhausted = `a step across Raft groups ${limit}; nothing was changed. Divide the work, or give its keys the same {hash tag}`;
   }
 
   #postponeRemaining(): void {

@@ -12,16 +12,16 @@ import { TransactionAborted } from "../data/errors.ts";
 import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
-import { nameOfBytes } from "../lib/bytes.ts";
 import { positionOf } from "../shard/state/positions.ts";
 import type { StoredKeys } from "../shard/write/stored-keys.ts";
 import { FetchedCollection, readWhole } from "./fetched-collection.ts";
 import { FetchedScans } from "./fetched-scans.ts";
+import { KeyMap, type PlacedKey } from "./key-map.ts";
 import { Misses } from "./misses.ts";
 
 type Place = Pick<Need, "shard" | "keyspace">;
 
-interface FetchedKey {
+interface FetchedKey extends PlacedKey {
   /** It may have expired. */
   readonly entry: KeyEntry | undefined;
   /** The tokens of WATCH that were valid when the key was locked. */
@@ -91,7 +91,7 @@ export class FetchedKeys implements StoredKeys {
   #valueRounds = 0;
   #hasHeads = false;
   readonly #miss = (need: Need): never => this.#missing().fail(need);
-  readonly #keys = new Map<string, FetchedKey>();
+  readonly #keys = new KeyMap<FetchedKey>();
   readonly #collections = new Map<string, FetchedCollection>();
   readonly #scans = new Map<string, FetchedScans>();
   /** By `positionOf`. */
@@ -123,9 +123,9 @@ export class FetchedKeys implements StoredKeys {
   has(need: Need): boolean {
     switch (need.kind) {
       case "head":
-        return this.#keys.has(nameOf(need, need.key));
+        return this.#keys.get(need) !== undefined;
       case "key": {
-        const fetched = this.#keys.get(nameOf(need, need.key));
+        const fetched = this.#keys.get(need);
         return fetched !== undefined && !fetched.entry?.lacksValue;
       }
       case "shard":
@@ -140,15 +140,16 @@ export class FetchedKeys implements StoredKeys {
   /** Whether the run would have been the same with all that is fetched now. */
   confirms({ guesses, others, hasFailed }: Misses): boolean {
     if (hasFailed || !others.every((need) => this.has(need))) return false;
-    for (const name of guesses.keys())
-      if (!this.#keys.has(name) || this.#keys.get(name)!.entry !== undefined) return false;
-    return true;
+    return guesses.values().every((need) => {
+      const fetched = this.#keys.get(need);
+      return fetched !== undefined && fetched.entry === undefined;
+    });
   }
 
   /** What to ask a participant for. */
   orHead(need: Need): Need {
     const isDeferred =
-      this.bytes > EAGER_BYTES_MAX && need.kind === "key" && !this.#keys.has(nameOf(need, need.key));
+      this.bytes > EAGER_BYTES_MAX && need.kind === "key" && this.#keys.get(need) === undefined;
     return isDeferred ? { ...need, kind: "head" } : need;
   }
 
@@ -174,7 +175,7 @@ export class FetchedKeys implements StoredKeys {
 
   /** A run ends at the first value that it misses. So the second round with such a miss fetches all values. */
   #valuesAhead(missed: readonly Need[]): Need[] {
-    const isValue = (need: Need): boolean => need.kind === "key" && this.#keys.has(nameOf(need, need.key));
+    const isValue = (need: Need): boolean => need.kind === "key" && this.#keys.get(need) !== undefined;
     if (!this.#hasHeads || !missed.some(isValue) || this.#valueRounds++ === 0) return [];
     return [...this.#keys.values()].flatMap(({ entry }) =>
       entry instanceof KeyHead ? entry.needOfValue : [],
@@ -191,9 +192,8 @@ export class FetchedKeys implements StoredKeys {
   }
 
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
-    const name = nameOf({ shard, keyspace }, key);
-    const fetched = this.#keys.get(name);
-    if (fetched === undefined) this.#missing().guess(name, { kind: "key", shard, keyspace, key, tokens: [] });
+    const fetched = this.#keys.get({ shard, keyspace, key });
+    if (fetched === undefined) this.#missing().guess({ kind: "key", shard, keyspace, key, tokens: [] });
     return fetched?.entry;
   }
 
@@ -230,7 +230,7 @@ export class FetchedKeys implements StoredKeys {
     exists: boolean,
     token: string,
   ): boolean {
-    const fetched = this.#keys.get(nameOf({ shard, keyspace }, key));
+    const fetched = this.#keys.get({ shard, keyspace, key });
     const hasExpiredSince = fetched?.entry !== undefined && !exists && token.startsWith("+");
     return fetched?.validTokens?.has(token) === true && !hasExpiredSince;
   }
@@ -241,13 +241,12 @@ export class FetchedKeys implements StoredKeys {
   }
 
   #addKey(need: KeyNeed, found: Extract<Found, { kind: "key" | "head" }>): void {
-    const name = nameOf(need, need.key);
-    const head = this.#keys.get(name);
+    const head = this.#keys.get(need);
     const entry = found.kind === "key" ? found.entry : new KeyHead(need, found, this.#miss);
-    const { tokens } = need;
+    const { shard, keyspace, key, tokens } = need;
     const validTokens =
       tokens.length === 0 ? head?.validTokens : new Set(tokens.filter((_, index) => found.unchanged[index]));
-    this.#keys.set(name, { entry, validTokens, timeChanges: this.#timeChanges });
+    this.#keys.set({ shard, keyspace, key, entry, validTokens, timeChanges: this.#timeChanges });
     if (head === undefined) this.bytes += ITEM_BYTES + need.key.length;
     this.#hasHeads ||= found.kind === "head";
     if (found.kind === "head" || entry === undefined) return;
@@ -274,8 +273,4 @@ export class FetchedKeys implements StoredKeys {
     if (!this.#scans.has(name)) this.#scans.set(name, new FetchedScans());
     return this.#scans.get(name)!;
   }
-}
-
-export function nameOf({ shard, keyspace }: Place, key: Uint8Array): string {
-  return `${positionOf(shard, keyspace)} ${nameOfBytes(key)}`;
 }

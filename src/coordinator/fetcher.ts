@@ -1,10 +1,12 @@
 import { CborReader } from "../../protocol/cbor.ts";
-import { FOUND, isKeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
+import { FOUND, isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import type { Work } from "../data/work-meter.ts";
+import { nameOfBytes } from "../lib/bytes.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
-import { FETCHED_BYTES_MAX, type FetchedKeys, nameOf } from "./fetched-keys.ts";
+import { FETCHED_BYTES_MAX, type FetchedKeys } from "./fetched-keys.ts";
+import { KeyMap } from "./key-map.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
 /**
@@ -112,29 +114,32 @@ function requestAt(needs: readonly Need[], start: number): readonly Need[] {
 }
 
 /**
- * Removes repeated needs, and keeps the order of their first occurrences. A key gets the WATCH tokens of all its needs, and its value if any
- * of them asks for that.
+ * Removes repeated needs. A key gets the WATCH tokens of all its needs, and its value if any of them asks for that. The other needs keep
+ * their order, because a scan must follow the lock of its shard.
  */
-function withoutDuplicates(needs: readonly Need[], work: Work): Iterable<Need> {
-  const byName = new Map<string, Need>();
-  const tokensOf = new Map<string, string[]>();
+function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
+  const keys = new KeyMap<KeyNeed>();
+  const others = new Map<string, Need>();
+  /** The lists of tokens that are copies, and so may grow. */
+  const copies = new Set<readonly string[]>();
   for (const need of needs) {
     work.charge();
-    const name = nameOfNeed(need);
-    const known = byName.get(name);
-    if (known === undefined) byName.set(name, need);
-    else if (isKeyNeed(known) && isKeyNeed(need)) {
-      const tokens = tokensOf.get(name) ?? [...known.tokens];
-      tokens.push(...need.tokens);
-      tokensOf.set(name, tokens);
-      byName.set(name, { ...(need.kind === "key" ? need : known), tokens });
+    if (!isKeyNeed(need)) {
+      if (!others.has(nameOf(need))) others.set(nameOf(need), need);
+      continue;
     }
+    const known = keys.set(need);
+    if (known === undefined) continue;
+    const tokens = copies.has(known.tokens) ? (known.tokens as string[]) : [...known.tokens];
+    tokens.push(...need.tokens);
+    copies.add(tokens);
+    keys.set({ ...(need.kind === "key" ? need : known), tokens });
   }
-  return byName.values();
+  return [...keys.values(), ...others.values()];
 }
 
-function nameOfNeed(need: Need): string {
-  if (isKeyNeed(need)) return nameOf(need, need.key);
-  if (need.kind === "scan") return `scan ${need.keysOnly} ${nameOf(need, need.start)}`;
-  return `${need.kind} ${need.shard} ${need.keyspace} ${need.kind === "page" ? `${need.id} ${need.page}` : ""}`;
+function nameOf(need: Exclude<Need, KeyNeed>): string {
+  const place = `${need.kind} ${need.shard} ${need.keyspace}`;
+  if (need.kind === "scan") return `${place} ${need.keysOnly} ${nameOfBytes(need.start)}`;
+  return need.kind === "page" ? `${place} ${need.id} ${need.page}` : place;
 }

@@ -17,6 +17,8 @@ export interface Outcome extends CommitRecord {
 interface Finish {
   readonly record: Outcome;
   readonly mutations: readonly Mutation[];
+  /** The encoded mutations of each list of shards. A request to an unavailable group is repeated many times. */
+  readonly parts: Map<string, Uint8Array>;
   /** The shards that have not acknowledged it. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
@@ -89,11 +91,13 @@ export class Finisher {
   }
 
   add(record: Outcome, silent = NO_SHARDS): void {
+    this.#deps.host.budget.work.keepAlive();
     const mutations = decodeMutations(record.mutations);
     const sinceMs = this.#deps.env.clock.nowMs();
     this.#finishes.push({
       record,
       mutations,
+      parts: new Map(),
       due: new Set(record.shards),
       inFlight: new Set(),
       silent,
@@ -135,8 +139,15 @@ export class Finisher {
     }
   }
 
-  async #sendTo(shards: readonly ShardId[], { record, mutations, due, inFlight }: Finish): Promise<void> {
+  async #sendTo(shards: readonly ShardId[], finish: Finish): Promise<void> {
+    const { record, parts, due, inFlight } = finish;
     const listed = new Set(shards);
+    const name = shards.join();
+    if (!parts.has(name)) {
+      this.#deps.host.budget.work.keepAlive();
+      const own = finish.mutations.filter(({ shard }) => listed.has(shard));
+      parts.set(name, encodeMutations(scratch, own));
+    }
     for (const shard of shards) inFlight.add(shard);
     const response = await exchange(this.#deps, {
       kind: "finishBatch",
@@ -145,10 +156,7 @@ export class Finisher {
       shards,
       commitMs: record.timeMs,
       isStrict: record.isStrict,
-      mutations: encodeMutations(
-        scratch,
-        mutations.filter(({ shard }) => listed.has(shard)),
-      ),
+      mutations: parts.get(name)!,
       waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });
     // The response lists the shards that the group has finished. After a split, the other shards stay due, and are sent to their new group.

@@ -21,6 +21,7 @@ async function generationsSentAs(state: { isLeader: boolean; term: number }): Pr
   const replica = { isLeader: true, term: 1, writeForBatch };
   const deps = {
     env: { clock },
+    host: { budget: { work: { keepAlive() {} } } },
     epoch: () => 0,
     shards: () => 1,
     groupOf: () => shardRange(0),

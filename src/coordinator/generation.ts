@@ -18,8 +18,11 @@ import { abortOf, Finisher } from "./finisher.ts";
 import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
-/** No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of them in its head. */
-const RECORD_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of them in its head of 64 MiB.
+ * An unavailable group holds up at most two records, and two of the largest size fit, so the steps of the other groups continue.
+ */
+const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
  * Normally the next batch asks for its locks while the previous one is still being finished. After a batch that took longer than this, it
@@ -72,7 +75,7 @@ export class Generation {
     this.#deps = deps;
     this.#machine = machine;
     this.#waits = waits;
-    const queue = new RequestQueue(deps, finisher);
+    const queue = new RequestQueue(deps, finisher, replica);
     this.#context = { deps, replica, machine, finisher, keptPages, stats, queue, isOver: () => this.#isOver };
     this.#queue = queue;
     this.#serve().catch(deps.fail);
@@ -161,6 +164,7 @@ export class Generation {
     const completions = runs.list
       .filter(({ pending }) => pending.stamp.session !== 0 && pending.remembered === undefined)
       .map(({ pending, response }) => ({ shard: COORDINATOR_SHARD, stamp: pending.stamp, response }));
+    this.#deps.host.budget.work.keepAlive();
     const commit = {
       kind: "commit",
       id,

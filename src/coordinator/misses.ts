@@ -1,5 +1,6 @@
 import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
+import { KeyMap } from "./key-map.ts";
 
 /** A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the first ones can be caught. */
 const ERRORS_MAX = 1000;
@@ -7,8 +8,8 @@ const NOT_FETCHED = "the coordinator has not fetched the data yet";
 
 /** What one run of a request has used although the batch had not fetched it. */
 export class Misses {
-  /** By the name of a key: the run has taken it for missing. */
-  readonly guesses = new Map<string, KeyNeed>();
+  /** The keys that the run has taken for missing. */
+  readonly guesses = new KeyMap<KeyNeed>();
   /** Values, pages, scans and the locks of whole shards. */
   readonly others: Need[] = [];
   #guessesLeft: number;
@@ -29,8 +30,8 @@ export class Misses {
     this.#errors++;
   }
 
-  guess(name: string, need: KeyNeed): void {
-    this.guesses.set(name, need);
+  guess(need: KeyNeed): void {
+    this.guesses.set(need);
     if (--this.#guessesLeft < 0) this.fail();
   }
 

@@ -5,7 +5,7 @@ import {
   weightOf,
 } from "../../protocol/client/coordinated.ts";
 import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
-import type { Need } from "../../protocol/client/participant-requests.ts";
+import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { itemsOf } from "../../protocol/client/transaction-messages.ts";
@@ -18,9 +18,11 @@ import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
 import { withoutPop } from "../shard/locks/waiting-writes.ts";
+import type { Replica } from "../shard/replica.ts";
 import type { GroupSessions } from "../shard/state/group-sessions.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
+import { KeyMap } from "./key-map.ts";
 import { KeySearch } from "./key-search.ts";
 import { shardsOf } from "./participants.ts";
 
@@ -47,6 +49,8 @@ export interface PendingRequest {
   delays: number;
   /** It has exceeded the limits of a shared batch, so its first step gets a batch of its own. */
   isAlone: boolean;
+  /** The limit on keys that its step exceeds. It then locks nothing, and fails at its first key. */
+  refusal: string | undefined;
 }
 
 /**
@@ -56,6 +60,12 @@ export interface PendingRequest {
 export const PATIENCE = 1.8;
 const BATCH_REQUESTS_MAX = 256;
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
+/**
+ * Replicas could not lock and write more keys of one step within the request timeout. The limit grows with a timeout above the default. It
+ * does not apply to a coordinator without other voters, whose steps are several times faster.
+ */
+const STEP_KEYS_MAX = 100_000;
+const STEP_KEYS_PER_WAIT_MS = 40;
 
 const NO_TOKENS: readonly string[] = [];
 const OVERLOADED = errorResponse(
@@ -67,7 +77,7 @@ const NOT_EXECUTED = errorResponse(
   "the coordinator could not execute the request in time; nothing was done",
 );
 
-export function hasSeveralSteps({ request }: PendingRequest): boolean {
+export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): boolean {
   return ((request as LocalCall).pipeline?.steps.length ?? 1) > 1;
 }
 
@@ -75,13 +85,19 @@ export function hasSeveralSteps({ request }: PendingRequest): boolean {
 export class RequestQueue {
   readonly #deps: CoordinatorDependencies;
   readonly #finisher: Pick<Finisher, "behindSinceMs">;
+  readonly #replica: Pick<Replica, "members">;
   #requests: PendingRequest[] = [];
   #bytes = 0;
   /** Whether a slow step has had the last batch. */
   #prefersShared = false;
 
-  constructor(deps: CoordinatorDependencies, finisher: Pick<Finisher, "behindSinceMs">) {
+  constructor(
+    deps: CoordinatorDependencies,
+    finisher: Pick<Finisher, "behindSinceMs">,
+    replica: Pick<Replica, "members">,
+  ) {
     this.#deps = deps;
+    this.#replica = replica;
     this.#finisher = finisher;
   }
 
@@ -102,7 +118,9 @@ export class RequestQueue {
       "isPipeline" in received && received.isPipeline
         ? { ...received, pipeline: pipelineOf(received) }
         : received;
-    const declared = this.#needsOf(request);
+    const needs = this.#needsOf(request);
+    const refusal = hasSeveralSteps({ request }) ? undefined : this.#refusalOf(needs);
+    const declared = refusal === undefined ? needs : [];
     this.#bytes += bytes;
     this.#requests.push({
       request,
@@ -118,7 +136,8 @@ export class RequestQueue {
       remembered: undefined,
       awaited: undefined,
       delays: 0,
-      isAlone: false,
+      isAlone: refusal !== undefined,
+      refusal,
     });
   }
 
@@ -230,12 +249,25 @@ export class RequestQueue {
     pending.search = new KeySearch();
   }
 
-  #needsOf(request: AtomicRequest): Need[] {
+  #refusalOf(needs: readonly KeyNeed[]): string | undefined {
+    const { host, timings } = this.#deps;
+    const keysMax = Math.max(STEP_KEYS_MAX, STEP_KEYS_PER_WAIT_MS * timings.waitMs);
+    if (needs.length <= keysMax || this.#replica.members.voters.length === 1) return undefined;
+    const distinct = new KeyMap<KeyNeed>();
+    for (const need of needs) {
+      host.budget.work.charge();
+      distinct.set(need);
+      if (distinct.size > keysMax) return `may name at most ${keysMax} keys`;
+    }
+    return undefined;
+  }
+
+  #needsOf(request: AtomicRequest): KeyNeed[] {
     const { host, features, shards } = this.#deps;
     const { keyspace } = request;
     const blindKind = features.isActive("keyHeads") ? "head" : "key";
     const count = shards();
-    const needs: Need[] = [];
+    const needs: KeyNeed[] = [];
     for (const { key, token, isBlind } of this.#keysOf(request)) {
       host.budget.work.charge();
       if (key.length > KEY_BYTES_MAX) continue;
@@ -253,7 +285,8 @@ export class RequestQueue {
 
   #keysOf(request: AtomicRequest): readonly DeclaredKey[] {
     if (request.kind === "batch") return request.entries.map(({ key }) => ({ key, isBlind: true }));
-    if (request.kind !== "transaction") return this.#deps.runner.declaredKeys(request);
+    if (request.kind !== "transaction")
+      return this.#deps.runner.declaredKeys(request, this.#deps.host.budget.work);
     return itemsOf(request).map(({ kind, key }) => ({ key, isBlind: kind === "put" || kind === "delete" }));
   }
 }

@@ -19,7 +19,7 @@ export interface CommandRunner {
     trial?: Trial,
   ): Uint8Array | ErrorResponse;
   /** The keys that the commands name, and the watched keys with their tokens. */
-  declaredKeys(request: Call | Query): readonly DeclaredKey[];
+  declaredKeys(request: Call | Query, work: WorkMeter): readonly DeclaredKey[];
   /** The blocked clients. */
   readonly waiters: WriteListener;
 }

@@ -4,6 +4,8 @@ import { FetchedKeys } from "../../src/coordinator/fetched-keys.ts";
 import { Runs } from "../../src/coordinator/runs.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { Participant } from "../../src/shard/locks/participant.ts";
+import { ReplicaHost } from "../../src/shard/replica-host.ts";
+import { GroupData } from "../../src/shard/state/group-data.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -58,6 +60,45 @@ test(
     const commands = range(400, (i) => ["MSET", ...range(100, (j) => [`key:${i}:${j}`, "v"]).flat()]);
     expect(new Set(await client.pipeline(commands))).toEqual(new Set(["+OK"]));
     expect(Math.max(...counts.keysByBatch.values())).toBeLessThan(7000);
+  },
+  TEST_MS_MAX,
+);
+
+test(
+  "a step with too many keys for a replicated coordinator locks nothing, and fails alone",
+  async () => {
+    nodes = await startMemoryNodes(3, { shards: SHARDS, groups: SHARDS, timings: {} });
+    using client = await RespClient.connect(nodes[0]!.port);
+    expect(await client.call("MSET", A, "1", B, "1")).toBe("+OK");
+    const counts = countLocks();
+    const replies = await client.pipeline([
+      ["MSETNX", C, "1", D, "1"],
+      ["MSETNX", ...range(100_001, (i) => [`many:${i}`, "v"]).flat()],
+      ["MSETNX", "many:0", "1", "many:1", "1"],
+    ]);
+    expect(replies).toEqual([":1", expect.stringContaining("may name at most 100000 keys"), ":1"]);
+    expect(Math.max(...counts.keysByBatch.values())).toBeLessThanOrEqual(4);
+  },
+  TEST_MS_MAX,
+);
+
+test(
+  "a replica sends heartbeats while it applies a large step",
+  async () => {
+    using client = await start();
+    const { apply } = GroupData.prototype;
+    let applied = 0;
+    let mostApplied = 0;
+    spyOn(GroupData.prototype, "apply").mockImplementation(function (this: GroupData, mutation) {
+      mostApplied = Math.max(mostApplied, ++applied);
+      apply.call(this, mutation);
+    });
+    spyOn(ReplicaHost.prototype, "keepAlive").mockImplementation(() => {
+      applied = 0;
+    });
+    expect(await client.call("MSETNX", ...range(20_000, (i) => [`many:${i}`, "v"]).flat())).toBe(":1");
+    expect(await client.call("DBSIZE")).toBe(":20000");
+    expect(mostApplied).toBeWithin(1, 2000);
   },
   TEST_MS_MAX,
 );

@@ -133,6 +133,7 @@ export class ReplicaFactory {
     return KeyValueMachine.create(shards, buffer, this.#keys, {
       replicaId: `${self}-${env.clock.wallMs()}`,
       waiters: this.#deps.calls.waiters,
+      keepAlive: () => this.#deps.host.keepAlive(),
       effectsReader: (mutations, data, revision, timeMs, isOwn) => {
         reportKeyEvents(mutations, data, revision, timeMs, isOwn);
         feed.applying(data.shards.first, mutations);

@@ -122,11 +122,12 @@ export class RedisRunner implements CommandRunner {
     return error ?? result.view();
   }
 
-  declaredKeys(request: Call | Query): readonly DeclaredKey[] {
+  declaredKeys(request: Call | Query, work: WorkMeter): readonly DeclaredKey[] {
     const steps = request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
     const declared: DeclaredKey[] = [];
     for (const step of steps) {
       for (const args of isMultiBlock(step) ? step.commands : [step]) {
+        work.charge();
         const command = commandOf(this.#node, args);
         for (const spec of command?.row.keys ?? []) {
           const isBlind = ignoresValues(command!, spec, args);

@@ -53,7 +53,10 @@ export class LockWaits<Request extends WaitingRequest> {
     return requests;
   }
 
-  /** Fails all requests if the first one arrived before `startedBeforeMs`. */
+  /**
+   * Fails all requests if the first one arrived before `startedBeforeMs`. The later ones must fail too: a client repeats a refused write, and
+   * its next write of that key would otherwise be applied first.
+   */
   expire(startedBeforeMs: number): void {
     if (this.count === 0 || this.#requests[0]!.startedMs >= startedBeforeMs) return;
     const requests = this.resume();

@@ -150,7 +150,10 @@ export class Participant {
       if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict });
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
-        for (const mutation of changes) transaction.add(mutation);
+        for (const mutation of changes) {
+          transaction.work.charge();
+          transaction.add(mutation);
+        }
         for (const { kind, shard } of changes)
           if (kind === "clear" && keyspace === undefined && !marked.has(shard)) transaction.endImport(shard);
       });

@@ -51,7 +51,11 @@ export interface MachineOptions {
   readonly replicaId?: string;
   readonly effectsReader?: EffectsReader;
   readonly waiters?: WriteListener;
+  /** Sends overdue heartbeats from within a large entry. */
+  readonly keepAlive?: () => void;
 }
+
+const MUTATIONS_PER_KEEP_ALIVE = 1024;
 
 export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
@@ -68,6 +72,7 @@ export class KeyValueMachine implements StateMachine {
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
   #isPinned = false;
+  #applied = 0;
 
   private constructor(data: GroupData, sessions: GroupSessions, options: MachineOptions) {
     this.data = data;
@@ -257,7 +262,10 @@ export class KeyValueMachine implements StateMachine {
   #applyMutations(mutations: readonly Mutation[], revision: number, timeMs: number, isOwn: boolean): void {
     this.#options.effectsReader?.(mutations, this.data, revision, timeMs, isOwn);
     this.data.revision = revision;
-    for (const mutation of mutations) this.data.apply(mutation);
+    for (const mutation of mutations) {
+      this.data.apply(mutation);
+      if (++this.#applied % MUTATIONS_PER_KEEP_ALIVE === 0) this.#options.keepAlive?.();
+    }
     this.#options.waiters?.committed(mutations);
   }
 }
