@@ -91,6 +91,8 @@ export const LEVELS = [
       "keyHeads",
       /** The coordinator reports a step that exceeds one of its limits as the error of a request, and the sender sends the rest again. */
       "stepRefusals",
+      /** While a disk is full, the coordinator reads keys without locks. */
+      "unlockedReads",
     ],
   },
 ] as const satisfies readonly {

@@ -24,6 +24,7 @@ import type {
 } from "./client/data-messages.ts";
 import type { ChangePage, Changes, WatchStart } from "./client/feed-messages.ts";
 import type { Keyspace } from "./client/keyspaces.ts";
+import type { ReadKeys } from "./client/participant-requests.ts";
 import type { RestoreData } from "./client/restore-messages.ts";
 import type {
   ClusterStatus,
@@ -119,6 +120,7 @@ export type WriteRequest =
   | OpenSession;
 
 export type ReadRequest =
+  | ReadKeys
   | Get
   | GetWithRevision
   | Exists

@@ -363,6 +363,11 @@ const requests: Record<string, ClientRequest> = {
     id: { generation: 9, number: 1 },
     needs: [{ kind: "key", shard: shardId(3), keyspace: undefined, key: utf8("k"), tokens: [] }],
   },
+  "readKeys: all keys of shard 3": {
+    kind: "readKeys",
+    shard: shardId(3),
+    needs: [{ kind: "shard", shard: shardId(3), keyspace: undefined }],
+  },
   "finishBatch: abort in shard 3": {
     kind: "finishBatch",
     shard: shardId(3),

@@ -83,6 +83,20 @@ const lockKeys = adminRequest({
   describe: ({ shard }) => `lock of keys in the group of shard ${shard}`,
 });
 
+/** Like `lockKeys`, but a linearizable read that takes no locks. In the response, the group's revision follows its log time. */
+export interface ReadKeys extends RequestOf<typeof readKeys> {}
+const readKeys = {
+  ...adminRequest({
+    type: 95,
+    feature: "unlockedReads",
+    needsShards: true,
+    target: "participant",
+    body: arrayBody("readKeys", { shard: SHARD, needs: listOf(NEED, ITEMS_MAX, "needs") }),
+    describe: ({ shard }) => `read of keys in the group of shard ${shard}`,
+  }),
+  access: "read",
+} as const;
+
 /** What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may begin another. */
 export interface KeyWait extends ValueOf<typeof KEY_WAIT> {}
 const KEY_WAIT = tupleOf({
@@ -116,6 +130,6 @@ const finishBatch = adminRequest({
   describe: ({ shard }) => `end of a transaction in the group of shard ${shard}`,
 });
 
-export type ParticipantRequest = LockKeys | FinishBatch;
+export type ParticipantRequest = LockKeys | FinishBatch | ReadKeys;
 
-export const PARTICIPANT_REQUESTS = { lockKeys, finishBatch };
+export const PARTICIPANT_REQUESTS = { lockKeys, finishBatch, readKeys };

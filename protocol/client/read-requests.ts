@@ -220,7 +220,7 @@ export const READ_REQUESTS = {
     describe: ({ shard }) => `a snapshot of shard ${shard}`,
   },
 } as const satisfies {
-  readonly [Kind in Exclude<ReadRequest["kind"], "watchStart">]: RequestKind<
+  readonly [Kind in Exclude<ReadRequest["kind"], "watchStart" | "readKeys">]: RequestKind<
     Extract<ReadRequest, { readonly kind: Kind }>
   >;
 };

@@ -14,6 +14,7 @@ import { guessesAfter } from "./key-search.ts";
 import { pause, shardsOf } from "./participants.ts";
 import { hasSeveralSteps, PATIENCE, type PendingRequest, type RequestQueue } from "./request-queue.ts";
 import { Runs } from "./runs.ts";
+import type { UnlockedView } from "./unlocked-view.ts";
 
 export interface BatchContext {
   readonly deps: CoordinatorDependencies;
@@ -57,7 +58,7 @@ export class Batch {
   /** The first ones have a run. */
   #requests: PendingRequest[];
 
-  constructor(context: BatchContext, id: BatchId, requests: PendingRequest[]) {
+  constructor(context: BatchContext, id: BatchId | UnlockedView, requests: PendingRequest[]) {
     const { deps, machine, keptPages } = context;
     // A group that is only slow gets more time with each attempt.
     const silentMs = deps.timings.silentMs * 2 ** Math.max(...requests.map(({ delays }) => delays));

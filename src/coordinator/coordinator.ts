@@ -16,15 +16,18 @@
  */
 
 import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
+import { pipelineOf } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { RESTORING } from "../../protocol/client/restore-messages.ts";
 import type { CoordinatorStatus } from "../../protocol/client/status-messages.ts";
+import type { ClientResponse, Query } from "../../protocol/messages.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { Replica } from "../shard/replica.ts";
 import { notLeader } from "../shard/write/write-queue.ts";
 import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { Generation } from "./generation.ts";
 import { KeptWaits } from "./kept-waits.ts";
+import { UnlockedReads } from "./unlocked-reads.ts";
 
 /** Exists on every node, and works while the node leads shard 0. */
 export class Coordinator {
@@ -32,6 +35,9 @@ export class Coordinator {
   readonly #deps: CoordinatorDependencies;
   readonly #waits = new KeptWaits();
   #generation: Generation | undefined;
+  #unlocked: UnlockedReads | undefined;
+  /** When a participant last reported a full disk. The finisher keeps asking such a group, so this stays recent. */
+  #diskFullMs = Number.NEGATIVE_INFINITY;
   /**
    * The values of `stats.steps` at the start of the previous minute and of the current one. `status` counts recent steps from the first.
    */
@@ -39,7 +45,15 @@ export class Coordinator {
   #minuteEndMs = 0;
 
   constructor(deps: CoordinatorDependencies) {
-    this.#deps = deps;
+    const send: CoordinatorDependencies["send"] = (request, sink) =>
+      deps.send(request, {
+        reply: (id, response) => {
+          if (response.kind === "error" && response.error === "READ_ONLY")
+            this.#diskFullMs = deps.env.clock.nowMs();
+          sink.reply(id, response);
+        },
+      });
+    this.#deps = { ...deps, send };
   }
 
   /** `undefined`: this node is not the coordinator, or no request has ever needed one. */
@@ -64,7 +78,8 @@ export class Coordinator {
       sink.reply(requestId, RESTORING);
     else {
       try {
-        this.#start(replica).add(request, sink, requestId);
+        if (request.kind === "query") this.#read(replica, request, sink, requestId);
+        else this.#start(replica).add(request, sink, requestId);
       } catch (error) {
         sink.reply(requestId, failureResponse(error, this.#deps.env.log));
       }
@@ -86,6 +101,29 @@ export class Coordinator {
   /** To be called after the last tick and request. Otherwise the coordinator would repeat its requests forever. */
   stop(): void {
     this.#generation?.end();
+    this.#unlocked?.stop();
+  }
+
+  /** A read takes no locks if this node's disk is full, or if it has failed while that of a participant is. */
+  #read(replica: Replica, request: Query, sink: ReplySink, requestId: number): void {
+    const { env, features, host, machineOf, timings } = this.#deps;
+    const machine = machineOf(replica.group)!;
+    // A blocking command needs the finish of a batch, which tells the groups who waits.
+    const mayBeUnlocked = (): boolean =>
+      features.isActive("unlockedReads") && !(request.isPipeline && pipelineOf(request).ticket !== undefined);
+    const readUnlocked = (): void => {
+      if (!this.#unlocked?.isBusy)
+        this.#unlocked = new UnlockedReads(this.#deps, replica, machine, this.stats);
+      this.#unlocked.add(request, sink, requestId);
+    };
+    const reply = (_id: number, response: ClientResponse): void => {
+      const isBlocked = response.kind === "error" && response.error === "BLOCKED";
+      if (isBlocked && env.clock.nowMs() - this.#diskFullMs < timings.waitMs && mayBeUnlocked())
+        readUnlocked();
+      else sink.reply(requestId, response);
+    };
+    if (host.readOnlyReason !== undefined && mayBeUnlocked()) readUnlocked();
+    else this.#start(replica).add(request, { reply }, requestId);
   }
 
   /**

@@ -11,7 +11,7 @@ import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
   readonly env: Pick<Env, "clock" | "log" | "random">;
-  readonly host: Pick<ReplicaHost, "replicaOf" | "budget">;
+  readonly host: Pick<ReplicaHost, "replicaOf" | "budget" | "readOnlyReason">;
   readonly machineOf: (group: GroupId) => KeyValueMachine | undefined;
   /** The number of shards. */
   readonly shards: () => number;

@@ -1,5 +1,11 @@
 import { CborReader } from "../../protocol/cbor.ts";
-import { FOUND, isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
+import {
+  FOUND,
+  isKeyNeed,
+  type KeyNeed,
+  type Need,
+  type ParticipantRequest,
+} from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import type { Work } from "../data/work-meter.ts";
@@ -8,6 +14,7 @@ import type { CoordinatorDependencies } from "./dependencies.ts";
 import { FETCHED_BYTES_MAX, type FetchedKeys } from "./fetched-keys.ts";
 import { KeyMap } from "./key-map.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
+import { UnlockedView } from "./unlocked-view.ts";
 
 /**
  * A need is a key, page, scan or whole shard that the batch wants from a group. One request takes needs until it reaches one of these
@@ -25,11 +32,17 @@ export class Fetcher {
   /** The latest log time that a participant has reported. The commit must not be dated earlier. */
   timeMs = 0;
   readonly #deps: CoordinatorDependencies;
-  readonly #id: BatchId;
+  readonly #id: BatchId | UnlockedView;
   readonly #keys: FetchedKeys;
   readonly #silentMs: number;
 
-  constructor(deps: CoordinatorDependencies, id: BatchId, keys: FetchedKeys, silentMs: number) {
+  /** A batch with a view instead of an id takes no locks. */
+  constructor(
+    deps: CoordinatorDependencies,
+    id: BatchId | UnlockedView,
+    keys: FetchedKeys,
+    silentMs: number,
+  ) {
     this.#deps = deps;
     this.#id = id;
     this.#keys = keys;
@@ -70,7 +83,10 @@ export class Fetcher {
     const { clock } = env;
     const sent = features.isActive("keyHeads") ? needs.map((need) => this.#keys.orHead(need)) : needs;
     for (const { shard } of sent) this.shards.add(shard);
-    const request = { kind: "lockKeys", shard: sent[0]!.shard, id: this.#id, needs: sent } as const;
+    const id = this.#id;
+    const body = { shard: sent[0]!.shard, needs: sent };
+    const request: ParticipantRequest =
+      id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
     // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the coordinator's own work.
     const response = await exchange(this.#deps, request, this.#silentMs);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
@@ -94,6 +110,13 @@ export class Fetcher {
   #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
     const { work } = this.#deps.host.budget;
     this.timeMs = Math.max(this.timeMs, response.uint());
+    if (
+      this.#id instanceof UnlockedView &&
+      (response.remaining === 0 || !this.#id.accepts(needs, response.uint()))
+    ) {
+      this.#giveUp(needs);
+      return [];
+    }
     return needs.filter((need) => {
       work.charge();
       if (response.remaining === 0 || response.takeNil()) return true;

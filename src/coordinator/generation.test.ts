@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import type { FinishBatch } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
@@ -25,7 +25,7 @@ async function generationsSentAs(state: { isLeader: boolean; term: number }): Pr
     epoch: () => 0,
     shards: () => 1,
     groupOf: () => shardRange(0),
-    send: ({ id }: ParticipantRequest) => sent.push(id.generation),
+    send: ({ id }: FinishBatch) => sent.push(id.generation),
     timings: { silentMs: 1000, waitMs: 2500 },
     fail: (error: Error) => expect.unreachable(error),
   };

@@ -26,6 +26,9 @@ import { restoreRecords } from "./restored-records.ts";
 import { ScanCoordinator } from "./scan-coordinator.ts";
 import { WriteCoordinator } from "./write-coordinator.ts";
 
+/** The requests that can name a leaderless keyspace. */
+export type KeyspaceRequest = WriteRequest | Exclude<ReadRequest, { kind: "readKeys" }>;
+
 export interface CoordinatorDependencies {
   readonly context: QuorumContext;
   readonly actor: Actor;
@@ -55,11 +58,7 @@ export class Coordinator {
     this.#scans = new ScanCoordinator(this.#context, this.#writes, takeId);
   }
 
-  execute(
-    shard: ShardId,
-    request: WriteRequest | ReadRequest,
-    reply: (response: ClientResponse) => void,
-  ): void {
+  execute(shard: ShardId, request: KeyspaceRequest, reply: (response: ClientResponse) => void): void {
     const sets = this.#context.setsOf(shard);
     const { keyspace } = request as { readonly keyspace?: KeyspaceId };
     const settings = keyspace === undefined ? undefined : this.#context.settingsOf(keyspace);

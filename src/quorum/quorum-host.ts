@@ -22,17 +22,11 @@ import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
-import type {
-  ClientResponse,
-  LeaderlessStatus,
-  QuorumSettings,
-  ReadRequest,
-  WriteRequest,
-} from "../../protocol/messages.ts";
+import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
-import { Coordinator } from "./coordinator.ts";
+import { Coordinator, type KeyspaceRequest } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, msOf, NO_STAMP, type Stamp } from "./core/version.ts";
 import { STOPPED } from "./errors.ts";
@@ -180,7 +174,7 @@ export class QuorumHost {
   }
 
   /** Executes a request on a shard of which this node has a replica. */
-  execute(shard: ShardId, request: WriteRequest | ReadRequest, sink: ReplySink, requestId: number): void {
+  execute(shard: ShardId, request: KeyspaceRequest, sink: ReplySink, requestId: number): void {
     const clock = clockOf(request);
     // The client has seen changes up to this stamp, perhaps on replicas that this one can't reach: its next write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Stamp);

@@ -95,7 +95,7 @@ export class QuorumMode implements Mode {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
     }
-    if (request.kind === "lockKeys" || request.kind === "finishBatch")
+    if (request.kind === "lockKeys" || request.kind === "finishBatch" || request.kind === "readKeys")
       broken("a leaderless keyspace takes part in no transaction");
     const host = this.#deps.host();
     const restore = this.#deps.restore();

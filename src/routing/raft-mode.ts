@@ -1,7 +1,7 @@
 /** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
 
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
-import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -174,7 +174,7 @@ export class RaftMode implements Mode {
   #write(
     replica: Replica,
     shard: ShardId,
-    request: WriteRequest | ParticipantRequest,
+    request: WriteRequest | LockKeys | FinishBatch,
     sink: ReplySink,
     requestId: number,
   ): void {

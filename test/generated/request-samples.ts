@@ -171,6 +171,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },
     ],
+    readKeys: [{ request: { shard, needs: [] }, isInternal: true }],
     lockKeys: [{ request: { shard, id: { generation: 1, number: 1 }, needs: [] }, isInternal: true }],
     finishBatch: [
       {

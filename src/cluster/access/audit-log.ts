@@ -31,6 +31,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   closeSnapshot: false,
   finishBatch: false,
   lockKeys: false,
+  readKeys: false,
   createKeyspace: true,
   createToken: true,
   dropKeyspace: true,

@@ -9,10 +9,8 @@
  * Both requests may arrive late or several times. The id of the batch decides whether a shard still accepts them (`lock-table.ts`).
  */
 
-import { ByteWriter } from "../../../protocol/cbor.ts";
 import {
   type FinishBatch,
-  FOUND,
   type Found,
   isKeyNeed,
   type KeyNeed,
@@ -43,6 +41,7 @@ import type { Overlay } from "../write/overlay.ts";
 import type { WriteTransaction } from "../write/write-transaction.ts";
 import { LockTable } from "./lock-table.ts";
 import { foundKey, readPage, readScan } from "./locked-data.ts";
+import { respond, responseOf } from "./participant-responses.ts";
 
 export interface ParticipantDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
@@ -62,11 +61,6 @@ export interface OpenEntry {
     work: (transaction: WriteTransaction) => void,
   ): void;
 }
-
-/** A response ends after the result with which it reaches this size. The coordinator asks again for the rest. */
-const RESPONSE_BYTES = 2 * 1024 * 1024;
-
-const scratch = new ByteWriter();
 
 /**
  * The leader creates this object at the first request of a coordinator. It starts from the applied lock table, so all earlier entries that
@@ -88,13 +82,13 @@ export class Participant {
    */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
     // This request has overtaken the finish of the previous batch, which may be committed. The coordinator asks again.
-    if (this.locks.isHeldByOther(id)) return respond([], entry.timeMs, () => undefined);
+    if (this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
     const locks = new Map<
       number,
       { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
     >();
     const budget = removalBudget();
-    const response = respond(needs, entry.timeMs, (need) => {
+    const response = respond(needs, [entry.timeMs], (need) => {
       const { shard, keyspace } = need;
       if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
       const position = positionOf(shard, keyspace);
@@ -123,7 +117,7 @@ export class Participant {
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
-    return respond(needs, logMs, (need) =>
+    return respond(needs, [logMs], (need) =>
       covers(applied, id, need) ? this.#readLocked(id, need, logMs) : undefined,
     );
   }
@@ -158,8 +152,7 @@ export class Participant {
           if (kind === "clear" && keyspace === undefined && !marked.has(shard)) transaction.endImport(shard);
       });
     }
-    SHARD_LIST.encode(scratch, served);
-    return takeResponse();
+    return responseOf((writer) => SHARD_LIST.encode(writer, served));
   }
 
   #serves(shard: ShardId): boolean {
@@ -235,27 +228,4 @@ function covers(locks: LockTable, id: BatchId, need: Need): boolean {
   return need.kind === "page"
     ? locks.hasHash(shard, keyspace, need.lockHash)
     : locks.hasAllKeys(shard, keyspace);
-}
-
-/** `find` may return borrowed bytes. */
-function respond(
-  needs: readonly Need[],
-  timeMs: number,
-  find: (need: Need) => Found | undefined,
-): WriteResponse {
-  scratch.reset();
-  scratch.uint(timeMs);
-  for (const need of needs) {
-    if (scratch.length >= RESPONSE_BYTES) break;
-    const found = find(need);
-    if (found === undefined) scratch.nil();
-    else FOUND.encode(scratch, found);
-  }
-  return takeResponse();
-}
-
-function takeResponse(): WriteResponse {
-  const value = scratch.copy();
-  scratch.reset();
-  return { kind: "value", value, ageMs: 0 };
 }

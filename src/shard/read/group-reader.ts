@@ -15,6 +15,7 @@ import { startWatch } from "../feed/key-listing.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
+import { readUnlocked } from "../locks/unlocked-read.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { MergedScans } from "./merged-scans.ts";
@@ -71,6 +72,7 @@ export class GroupReader {
     const { machine, snapshots } = this.#deps;
     if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
     if (machine.activeRestore !== undefined) return RESTORING;
+    if (request.kind === "readKeys") return readUnlocked(machine, request, time);
     const locks = machine.locks.isEmpty || isStale(request) ? undefined : machine.locks;
     if (
       locks !== undefined &&
@@ -177,5 +179,5 @@ export class GroupReader {
 }
 
 function isStale(request: ReadRequest): boolean {
-  return request.kind !== "watchStart" && request.consistency === "stale";
+  return "consistency" in request && request.consistency === "stale";
 }

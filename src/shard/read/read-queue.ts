@@ -55,7 +55,7 @@ export class ReadQueue {
 
   add(read: WaitingRead): void {
     const { request } = read;
-    if (request.kind !== "watchStart" && request.consistency === "lease") this.#gatheredForLease.push(read);
+    if ("consistency" in request && request.consistency === "lease") this.#gatheredForLease.push(read);
     else this.#batched.push(read);
   }
 

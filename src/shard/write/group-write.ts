@@ -1,4 +1,4 @@
-import type { ParticipantRequest } from "../../../protocol/client/participant-requests.ts";
+import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import type { Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
@@ -8,7 +8,7 @@ import type { WriteRequest } from "../../../protocol/messages.ts";
 export type GroupWrite = WriteRequest | BatchWrite;
 
 /** The steps of a transaction across groups. They have no session, and the queue never refuses them, because other writes wait for them. */
-export type BatchWrite = ParticipantRequest | CoordinatorWrite;
+export type BatchWrite = LockKeys | FinishBatch | CoordinatorWrite;
 
 /** What the coordinator adds to the log of its own group. All of it goes into one entry. */
 export interface CoordinatorWrite {

@@ -134,6 +134,33 @@ const operation = fc.oneof(
 const batchId = fc.record({ generation: wholeNumber, number: wholeNumber });
 const place = { shard, keyspace: optional(fc.integer({ min: 1, max: 300 }).map(keyspaceId)) };
 const shortBytes = fc.uint8Array({ maxLength: 40 });
+const needs = fc.array(
+  fc.oneof(
+    fc.record({
+      kind: fc.constantFrom("key" as const, "head" as const),
+      ...place,
+      key: shortBytes,
+      tokens: fc.array(fc.string(), { maxLength: 2 }),
+    }),
+    fc.record({ kind: fc.constant("shard" as const), ...place }),
+    fc.record({
+      kind: fc.constant("page" as const),
+      ...place,
+      lockHash: wholeNumber,
+      id: wholeNumber,
+      page: wholeNumber,
+    }),
+    fc.record({
+      kind: fc.constant("scan" as const),
+      ...place,
+      start: shortBytes,
+      limit: wholeNumber,
+      keysOnly: fc.boolean(),
+      nowMs: wholeNumber,
+    }),
+  ),
+  { maxLength: 4 },
+);
 
 export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   { weight: 3, arbitrary: anyWrite },
@@ -376,34 +403,9 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     kind: fc.constant("lockKeys" as const),
     shard,
     id: batchId,
-    needs: fc.array(
-      fc.oneof(
-        fc.record({
-          kind: fc.constantFrom("key" as const, "head" as const),
-          ...place,
-          key: shortBytes,
-          tokens: fc.array(fc.string(), { maxLength: 2 }),
-        }),
-        fc.record({ kind: fc.constant("shard" as const), ...place }),
-        fc.record({
-          kind: fc.constant("page" as const),
-          ...place,
-          lockHash: wholeNumber,
-          id: wholeNumber,
-          page: wholeNumber,
-        }),
-        fc.record({
-          kind: fc.constant("scan" as const),
-          ...place,
-          start: shortBytes,
-          limit: wholeNumber,
-          keysOnly: fc.boolean(),
-          nowMs: wholeNumber,
-        }),
-      ),
-      { maxLength: 4 },
-    ),
+    needs,
   }),
+  fc.record({ kind: fc.constant("readKeys" as const), shard, needs }),
   fc.record({
     kind: fc.constant("finishBatch" as const),
     shard,

@@ -12,17 +12,13 @@ import {
   shardId,
 } from "../../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
-import type {
-  ClientResponse,
-  QuorumSettings,
-  ReadRequest,
-  WriteRequest,
-} from "../../../protocol/messages.ts";
+import type { ClientResponse, QuorumSettings } from "../../../protocol/messages.ts";
 import type { Log } from "../../../src/env/env.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
+import type { KeyspaceRequest } from "../../../src/quorum/coordinator.ts";
 import { ReplicaSets } from "../../../src/quorum/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/quorum/core/version.ts";
 import { recordsOfShard } from "../../../src/quorum/keys.ts";
@@ -155,14 +151,14 @@ export class QuorumCluster {
     this.lossPercent = 0;
   }
 
-  execute(node: NodeId, request: WriteRequest | ReadRequest): Promise<ClientResponse> {
+  execute(node: NodeId, request: KeyspaceRequest): Promise<ClientResponse> {
     return new Promise((resolve) => {
       this.members.get(node)!.host.execute(SHARD, request, { reply: (_, response) => resolve(response) }, 0);
     });
   }
 
   /** Lets time pass until the answer has come. */
-  async answer(node: NodeId, request: WriteRequest | ReadRequest): Promise<ClientResponse> {
+  async answer(node: NodeId, request: KeyspaceRequest): Promise<ClientResponse> {
     let response: ClientResponse | undefined;
     void this.execute(node, request).then((found) => {
       response = found;

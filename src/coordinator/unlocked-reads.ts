@@ -1,0 +1,100 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import type { Query } from "../../protocol/messages.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
+import { KeptPages } from "../data/tree/kept-pages.ts";
+import type { Replica } from "../shard/replica.ts";
+import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
+import { notLeader } from "../shard/write/write-queue.ts";
+import { Batch, type BatchContext } from "./batch.ts";
+import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
+import { FetchedKeys } from "./fetched-keys.ts";
+import { Fetcher } from "./fetcher.ts";
+import { pause, RETRY_MS } from "./participants.ts";
+import { type PendingRequest, RequestQueue } from "./request-queue.ts";
+import { UnlockedView } from "./unlocked-view.ts";
+
+const KEPT_PAGES_BYTES = 1024 * 1024;
+const NOTHING_TO_FINISH = { behindSinceMs: (): undefined => undefined };
+
+/**
+ * Runs reads across groups while a full disk keeps a group from logging locks, or the coordinator from logging a commit. A request runs on
+ * linearizable reads of its keys, and stands if a second round finds their groups unchanged. Otherwise it runs again. Steady writes to one of
+ * its groups can starve it, which is why reads normally take locks.
+ */
+export class UnlockedReads {
+  readonly #context: BatchContext;
+  readonly #queue: RequestQueue;
+  readonly #machine: KeyValueMachine;
+  #isBusy = false;
+  #isStopped = false;
+
+  constructor(
+    deps: CoordinatorDependencies,
+    replica: Replica,
+    machine: KeyValueMachine,
+    stats: CoordinatorStats,
+  ) {
+    const queue = new RequestQueue(deps, NOTHING_TO_FINISH, replica);
+    const isOver = (): boolean => this.#isStopped;
+    this.#queue = queue;
+    this.#machine = machine;
+    this.#context = {
+      deps,
+      replica,
+      machine,
+      finisher: NOTHING_TO_FINISH,
+      keptPages: new KeptPages(KEPT_PAGES_BYTES),
+      stats,
+      queue,
+      isOver,
+    };
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  add(request: Query, sink: ReplySink, requestId: number): void {
+    this.#queue.add(request, sink, requestId);
+    if (!this.#isBusy) this.#serve().catch(this.#context.deps.fail);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #serve(): Promise<void> {
+    const queue = this.#queue;
+    this.#isBusy = true;
+    while (queue.length > 0 && !this.#isStopped) {
+      const failed: PendingRequest[] = [];
+      for (const pending of queue.take(this.#machine.sessions))
+        if (!(await this.#run(pending))) failed.push(pending);
+      queue.putBack(failed);
+      if (failed.length > 0) await pause(this.#context.deps, RETRY_MS);
+      queue.expire();
+    }
+    queue.failAll(notLeader());
+    this.#isBusy = false;
+  }
+
+  /** Resolves to whether the request has got its response. */
+  async #run(pending: PendingRequest): Promise<boolean> {
+    const { deps, keptPages, stats } = this.#context;
+    // A changed or locked group counts as silent, but needs no longer timeout for that.
+    pending.delays = 0;
+    const view = new UnlockedView();
+    const batch = new Batch(this.#context, view, [pending]);
+    await batch.prepare();
+    const run = batch.runs.list[0];
+    if (run === undefined || this.#isStopped) return false;
+    const checks = [...view.checks];
+    const checked = new FetchedKeys(shardRange(0, deps.shards()), keptPages);
+    await new Fetcher(deps, view, checked, deps.timings.waitMs).fetch(checks);
+    if (!checks.every((need) => checked.has(need))) return false;
+    stats.steps += run.steps.count;
+    for (const report of run.trial.reports) report();
+    pending.sink.reply(pending.requestId, run.response);
+    return true;
+  }
+}

@@ -1,0 +1,104 @@
+/** Reads across groups while a disk is too full to log their locks. */
+import { afterEach, expect, mock, spyOn, test } from "bun:test";
+import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import { errorResponse } from "../../protocol/errors.ts";
+import { CoordinatorRouter } from "../../src/routing/coordinator-router.ts";
+import { eventually } from "../support/eventually.ts";
+import { keyPerShard } from "../support/server/groups.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const [A, B, C, D] = keyPerShard(4) as [string, string, string, string];
+
+const FULL = errorResponse("READ_ONLY", "the disk that holds the Raft log is full");
+const { toParticipant } = CoordinatorRouter.prototype;
+
+let nodes: MemoryNode[] = [];
+
+afterEach(async () => {
+  mock.restore();
+  for (const { fs } of nodes) fs.capacityBytes = Number.POSITIVE_INFINITY;
+  await Promise.all(nodes.splice(0).map(({ node }) => node.stop()));
+});
+
+async function start(): Promise<RespClient> {
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4 });
+  return await RespClient.connect(nodes[0]!.port);
+}
+
+test("reads across groups work on a full disk, and writes name it", async () => {
+  using client = await start();
+  const members = Array.from({ length: 5000 }, (_, i) => `member:${i}`);
+  await client.call("SADD", A, ...members);
+  await client.call("SADD", B, "member:4321", "other");
+  await client.call("SET", C, D);
+  await client.call("SET", D, "value");
+  const { fs } = nodes[0]!;
+  fs.capacityBytes = fs.usedBytes;
+  // The write that finds the disk full waits for space.
+  using writer = await RespClient.connect(nodes[0]!.port);
+  const waiting = writer.call("SET", "filler", "x".repeat(1024 * 1024));
+  await eventually("a full disk", 10_000, () => nodes[0]!.log.lines.join().includes("is full"));
+
+  expect(await client.call("SINTER", A, B)).toBe("*1\r\n$11\r\nmember:4321");
+  const chain = "return redis.call('get', redis.call('get', KEYS[1]))";
+  expect(await client.call("EVAL_RO", chain, "1", C)).toBe("$5\r\nvalue");
+  const block = [["WATCH", C], ["MULTI"], ["SCARD", A], ["GET", D], ["KEYS", C], ["EXEC"]];
+  expect((await client.pipeline(block)).at(-1)).toBe(
+    `*3\r\n:5000\r\n$5\r\nvalue\r\n*1\r\n$${C.length}\r\n${C}`,
+  );
+  expect(await client.call("SUNIONSTORE", C, A, B)).toStartWith("-MISCONF");
+  fs.capacityBytes = Number.POSITIVE_INFINITY;
+  await waiting;
+});
+
+/** Answers the coordinator's requests as a full disk would if `decide` says so, and otherwise passes them on once it has resolved. */
+function intercept(decide: (request: ParticipantRequest) => Promise<"full" | undefined>): void {
+  spyOn(CoordinatorRouter.prototype, "toParticipant").mockImplementation(async function (
+    this: CoordinatorRouter,
+    request,
+    sink,
+    requestId,
+    routing,
+  ) {
+    if ((await decide(request)) === "full") sink.reply(requestId, FULL);
+    else toParticipant.call(this, request, sink, requestId, routing);
+  });
+}
+
+test("a read that a full participant cannot lock sees one moment, although its keys change meanwhile", async () => {
+  using client = await start();
+  using writer = await RespClient.connect(nodes[0]!.port);
+  await client.pipeline([
+    ["MSET", A, "old", B, "old"],
+    ["GET", A],
+    ["GET", B],
+  ]);
+  let isChanged = false;
+  intercept(async ({ kind, shard }) => {
+    if (shard !== 1) return undefined;
+    if (kind !== "readKeys") return "full";
+    if (!isChanged) for (const key of [A, B]) await writer.call("SET", key, "new");
+    isChanged = true;
+    return undefined;
+  });
+  const both = "return redis.call('get', KEYS[1]) .. redis.call('get', ARGV[1])";
+  expect(await client.call("EVAL_RO", both, "1", A, B)).toBe("$6\r\nnewnew");
+});
+
+test("a read on a full disk does not see a part of an unfinished transaction", async () => {
+  using client = await start();
+  await client.pipeline([
+    ["MSET", A, "old", B, "old"],
+    ["GET", A],
+    ["GET", B],
+  ]);
+  let isRead = false;
+  intercept(async ({ kind, shard }) => {
+    isRead ||= kind === "readKeys" && shard === 1;
+    return kind === "finishBatch" && shard === 1 && !isRead ? "full" : undefined;
+  });
+  expect(await client.call("MSET", A, "new", B, "new")).toBe("+OK");
+  const replies = await client.pipeline([["MULTI"], ["GET", A], ["GET", B], ["EXEC"]]);
+  expect([replies.at(-1), isRead]).toEqual(["*2\r\n$3\r\nnew\r\n$3\r\nnew", true]);
+});
