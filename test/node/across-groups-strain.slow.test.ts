@@ -157,3 +157,20 @@ test("many slow steps do not hold their locks until other requests fail", async 
   for (const writer of writers) writer[Symbol.dispose]();
   expect(await read).toMatch(/^\$1\r\n[1-4]$/);
 });
+
+test("two large commits that wait for silent groups are encoded once, and do not stop the other groups", async () => {
+  const connect = await start(1, {
+    timings: { ...TIMINGS, electionTimeoutMs: 1000, requestTimeoutMs: 100_000 },
+  });
+  using client = await connect();
+  await client.pipeline([["MSET", A, "0", B, "0", C, "0", D, "0"], ...[B, C].map((key) => ["GET", key])]);
+  const isLarge = (request: ParticipantRequest) =>
+    request.kind === "finishBatch" && request.mutations.length > 1024 * 1024;
+  const requests = intercept(isLarge);
+  const half = "x".repeat(5 * 1024 * 1024);
+  for (const key of [B, C])
+    expect(await client.call("MSET", A, "1", `{${key}}1`, half, `{${key}}2`, half)).toBe("+OK");
+  expect(await client.call("MSET", A, "2", D, "2")).toBe("+OK");
+  const parts = requests.filter(isLarge).map((request) => "mutations" in request && request.mutations);
+  expect([parts.length > 2, new Set(parts).size]).toEqual([true, 2]);
+}, 120_000);
