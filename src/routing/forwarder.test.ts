@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { coordinated } from "../../protocol/client/coordinated.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
@@ -7,6 +8,7 @@ import {
   type ClientResponse,
   type Consistency,
   NO_SESSION,
+  type Query,
   type SessionStamp,
 } from "../../protocol/messages.ts";
 import { evenRangeOf } from "../../protocol/shard-range.ts";
@@ -673,4 +675,31 @@ test("the sessions of a group open together, and a split keeps them and waits fo
     { session: 10, sequence: 1 },
     { session: 10, sequence: 2 },
   ]);
+});
+
+test.each([
+  [
+    "a large step is not repeated after a long attempt that a coordinator refuses",
+    100_000,
+    500,
+    "refuses",
+    1,
+  ],
+  ["a large step is not repeated after a long attempt at a silent coordinator", 100_000, 500, "is silent", 1],
+  ["a large step follows a redirect", 100_000, 20, "refuses", 2],
+  ["a smaller step is repeated after a long attempt", 99_999, 500, "is silent", 2],
+])("%s", (_name, argumentCount, attemptMs, failure, attempts) => {
+  const { sent, answers, silent, forward, elect, wait } = setUp();
+  const steps = [new Array<Uint8Array>(argumentCount).fill(utf8("k"))];
+  const pipeline = { database: undefined, scripts: [], steps, bytes: 1 };
+  const step = { kind: "query", key: utf8("k"), commands: new Uint8Array(0), isPipeline: true, pipeline };
+  elect("n2");
+  forward(1, coordinated(step as unknown as Query));
+  wait(attemptMs);
+  elect("n3");
+  if (failure === "refuses") answer(sent[0]!, errorResponse("NOT_LEADER", "n3 leads the shard"));
+  else silent.add(nodeId("n2"));
+  wait(20);
+  wait(20);
+  expect([sent.length, answers.length]).toEqual([attempts, 2 - attempts]);
 });

@@ -16,8 +16,6 @@ import { WriteSession } from "./write-session.ts";
 export interface ForwarderLimits extends QueueLimits {
   /** The interval between retries. */
   readonly retryMs: number;
-  /** A node that was silent for this long counts as lost. */
-  readonly silentMs: number;
   /** The maximum size of the pending requests of all shards. A single request may exceed it. */
   readonly bytesMax: number;
 }

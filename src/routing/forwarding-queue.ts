@@ -9,6 +9,7 @@ import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protoc
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
+import { isLargeStep } from "./large-steps.ts";
 import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
 import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME, WITHDRAWN } from "./write-outcomes.ts";
@@ -22,6 +23,8 @@ export interface QueueLimits {
   readonly waitMs: number;
   /** The maximum number of waiting requests in a queue, for each of its shards. */
   readonly waitingMax: number;
+  /** A node that was silent for this long counts as lost. */
+  readonly silentMs: number;
 }
 
 export interface QueueDependencies {
@@ -251,6 +254,7 @@ export class ForwardingQueue {
     this.#target = target;
     if (this.#inFlight.count === 0) this.#leaderChangedMs = undefined;
     const id = this.#inFlight.add(pending);
+    if (isLargeStep(request)) pending.largeSinceMs = this.#deps.clock.nowMs();
     // The request carries the stamp only during this call, which saves a copy of each write.
     const stamped = request as { stamp: SessionStamp };
     if (session !== 0) stamped.stamp = this.#deps.sessionOf(pending.shard).stamp(session, sequence);
@@ -276,7 +280,7 @@ export class ForwardingQueue {
       this.#allowForElection(pending);
       const isExpired =
         pending !== this.#opening.get(pending.shard) && clock.nowMs() >= pending.startedMs + limits.waitMs;
-      if (isExpired) this.#finish(pending, response);
+      if (isExpired || this.#mayHaveDeposed(pending)) this.#finish(pending, response);
       else this.#requeue(pending);
       if (this.#mayResume || this.#hasSplit) this.#scheduleSend();
       return;
@@ -315,6 +319,12 @@ export class ForwardingQueue {
       default:
         return false;
     }
+  }
+
+  /** Whether the failed attempt may have cost the coordinator its leadership. A retry would then do the same to the next one. */
+  #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
+    const { clock, limits } = this.#deps;
+    return largeSinceMs !== undefined && clock.nowMs() - largeSinceMs >= limits.silentMs;
   }
 
   /** A first attempt at a busy leader may have used up the waiting time. Leaves half of it, but at most doubles the total. */
@@ -409,7 +419,8 @@ export class ForwardingQueue {
       pending.mayHaveHappened = isWrite(pending.request);
       this.#mode.answered(pending.limit, UNKNOWN_OUTCOME);
       this.#allowForElection(pending);
-      if (pending.isRepeatable) this.#requeue(pending);
+      if (this.#mayHaveDeposed(pending)) this.#giveUp(pending);
+      else if (pending.isRepeatable) this.#requeue(pending);
       else this.#finish(pending, UNKNOWN_OUTCOME);
     }
   }

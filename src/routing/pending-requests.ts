@@ -25,6 +25,8 @@ export class PendingRequest {
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
+  /** When the last attempt was sent, if `isLargeStep`. */
+  largeSinceMs: number | undefined = undefined;
   /** The request has waited for a node that accepts it. */
   isDelayed = false;
 
