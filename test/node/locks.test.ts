@@ -6,6 +6,7 @@ import { systemClock } from "../../src/env/system-clock.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
 import { eventually } from "../support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 
 const WAIT_MS = 10_000;
 /** Longer than any test, so that a wait for an expiry fails it. */
@@ -139,15 +140,15 @@ test("a former holder is fenced off, and cannot release the lock of the next one
 });
 
 test("without replies, the signal aborts before the key expires", async () => {
-  const lock = await store.lock("silent", { ttlMs: 2000 });
-  const expiresAtMs = (await store.expiresAt(lock.fence.key))!;
+  const clock = new VirtualClock();
+  const env = { clock, transport: bunTransport(), random: systemRandom() };
+  using client = await Client.open({ addresses: [`127.0.0.1:${node.port}`] }, env);
+  const { signal } = await client.lock("silent", LONG);
   node.handler.held = [];
-  const abortedAtMs = await new Promise((resolve) =>
-    lock.signal.addEventListener("abort", () => resolve(Date.now())),
-  );
+  while (!signal.aborted && clock.nowMs() < LONG.ttlMs) await clock.step();
   for (const request of node.handler.held.splice(0)) node.handler.release(request);
   node.handler.held = undefined;
-  expect(abortedAtMs).toBeLessThan(expiresAtMs);
+  expect(clock.nowMs()).toBeLessThan(LONG.ttlMs);
 });
 
 test("the signal ends a wait whose watch cannot start", async () => {

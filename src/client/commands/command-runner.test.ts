@@ -1,5 +1,5 @@
 /** `Client.command` with real nodes. */
-import { afterEach, expect, test } from "bun:test";
+import { afterAll, afterEach, expect, test } from "bun:test";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { keyPerShard } from "../../../test/support/server/groups.ts";
@@ -8,13 +8,18 @@ import {
   type MemoryNodeOptions,
   startMemoryNodes,
 } from "../../../test/support/server/memory-node.ts";
+import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { bunTransport } from "../../env/bun-transport.ts";
 import type { Connection, Transport } from "../../env/env.ts";
-import { systemClock } from "../../env/system-clock.ts";
 import { systemRandom } from "../../env/system-random.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type ClientOptions, connect } from "../client.ts";
 import { Client } from "../cluster-client.ts";
+
+/** The clients' clock counts turns of the event loop that the nodes share, so a busy machine does not make a node seem silent. */
+const clock = new VirtualClock();
+const ticker = setInterval(() => clock.advance(2), 2);
+afterAll(() => clearInterval(ticker));
 
 let nodes: MemoryNode[] = [];
 const clients: Client[] = [];
@@ -41,7 +46,7 @@ async function start(count = 1, options: MemoryNodeOptions = {}, settings: Parti
         },
       }),
   };
-  const env = { clock: systemClock(), random: systemRandom(), transport };
+  const env = { clock, random: systemRandom(), transport };
   const client = await Client.open({ addresses, ...settings }, env);
   clients.push(client);
   const cutOnce = (reply: string): void => {
@@ -55,7 +60,7 @@ async function start(count = 1, options: MemoryNodeOptions = {}, settings: Parti
 }
 
 const blocked = (client: Client, count: number) =>
-  eventually(`${count} blocked clients`, 3000, async () =>
+  eventually(`${count} blocked clients`, 15_000, async () =>
     (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
   );
 
@@ -120,9 +125,11 @@ test("a blocking command outlasts the timeouts, delays no other, and can be abor
   const controller = new AbortController();
   const aborted = client.command(["BLPOP", "q", 0], { signal: controller.signal }).catch((error) => error);
   await blocked(client, 1);
-  const popped = client.command(["BLPOP", "q", 0]);
+  const blockedMs = clock.nowMs();
+  const popped = client.command(["BLPOP", "q", 600]);
   const closed = client.command(["BLPOP", "never", 0]).catch((error) => error);
   expect(await client.command<null>(["BLPOP", "empty", 0.4])).toBeNull();
+  await eventually("the timeouts have passed", 15_000, () => clock.nowMs() > blockedMs + 400);
   controller.abort();
   expect(await aborted).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
   await blocked(client, 2);
