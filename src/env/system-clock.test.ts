@@ -96,5 +96,6 @@ test("both clocks advance", () => {
   const clock = systemClock();
   const before = clock.nowMs();
   expect(clock.nowMs()).toBeGreaterThanOrEqual(before);
-  expect(Math.abs(clock.wallMs() - Date.now())).toBeLessThan(1_000);
+  const [earlierMs, wallMs, laterMs] = [Date.now(), clock.wallMs(), Date.now()];
+  expect(wallMs).toBeWithin(earlierMs, laterMs + 1);
 });

@@ -91,12 +91,15 @@ describe("events", () => {
 
   test("a put has the key's revision and deadline, and its expiry follows", async () => {
     using watcher = await started(store, { key: "short" });
+    const beforeMs = Date.now();
     await store.put("short:other", "1");
     const { revision } = await store.compareAndRun({
       success: [{ put: "short", value: "1", ttlMs: 20 }],
     });
     const [put, expire] = await take(watcher, 2);
-    expect(put).toMatchObject({ kind: "put", revision, expiresAtMs: expect.closeTo(Date.now(), -4) });
+    expect(put).toMatchObject({ kind: "put", revision });
+    // The time of the log may differ a little from the wall clock.
+    expect(put!.expiresAtMs).toBeWithin(beforeMs - 1000, Date.now() + 1000);
     expect(expire).toMatchObject({ kind: "expire", keyText: "short" });
     expect(expire!.revision).toBeGreaterThan(put!.revision);
   });
