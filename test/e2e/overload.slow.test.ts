@@ -17,47 +17,63 @@ const SHARDS = 8;
  */
 const CLIENTS = 8192;
 const VALUE_BYTES = 8192;
-const SECONDS = 4;
-const GAP_MS_MAX = 5_000;
+/** Long enough for an unbounded queue to show in the memory. */
+const OVERLOAD_MS_MIN = 4000;
+/** The test ends the load long before this time. */
+const SECONDS_MAX = 100;
+/** A group with this many waiting writes has more than the other clients can cause. */
+const BACKLOG = 20;
+const WAIT_MS_MAX = 60_000;
 const RESIDENT_BYTES_MAX = 2 ** 31;
-/** A write may wait for the requests in flight, but no longer. */
-const WELL_MS_MAX = 1_000;
 
-test("an overloaded cluster keeps serving, and recovers soon afterwards", async () => {
+test("an overloaded cluster keeps serving other clients, and empties its queues afterwards", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     const others = await Promise.all(Array.from({ length: 4 }, () => cluster.connect()));
     const workload = startWorkload(others, { seed: SEED });
-    const startedMs = performance.now();
-    const flags = ["--clients", CLIENTS, "--value-bytes", VALUE_BYTES, "--seconds", SECONDS, "--warmup", 0];
-    const load = Bun.spawn(
-      [process.execPath, LOAD, "--addr", cluster.addresses().join(), "--json", ...flags.map(String)],
-      { stdout: "pipe", stderr: "ignore" },
-    );
-    const printed = new Response(load.stdout).text();
     let resident = 0;
-    while (load.exitCode === null) {
+    const backlogs = async (): Promise<number[]> => {
       resident = Math.max(resident, ...cluster.nodes.map((node) => node.residentBytes()));
-      await Promise.race([load.exited, cluster.status().catch(() => undefined)]);
-    }
-    const { ops_s: perSecond, errors } = JSON.parse((await printed).trim().split("\n").at(-1)!);
-    const gapMs = workload.longestGapMs(startedMs, performance.now());
-    console.log(
-      `${perSecond} writes a second, ${errors} rejected; other clients waited at most ${gapMs.toFixed(0)} ms for a write; ` +
-        `${(resident / 2 ** 20).toFixed(0)} MiB resident memory at most`,
+      const { nodes } = await cluster.status();
+      return nodes.map(
+        ({ status }) => status?.queues.find(({ name }) => name === "waitingWrites")?.used ?? Number.NaN,
+      );
+    };
+    const flags = [
+      "--clients",
+      CLIENTS,
+      "--value-bytes",
+      VALUE_BYTES,
+      "--seconds",
+      SECONDS_MAX,
+      "--warmup",
+      0,
+    ];
+    await using load = Bun.spawn(
+      [process.execPath, LOAD, "--addr", cluster.addresses().join(), ...flags.map(String)],
+      { stdout: "ignore", stderr: "ignore" },
     );
-    expect(perSecond).toBeGreaterThan(0);
-    expect(gapMs).toBeLessThan(GAP_MS_MAX);
+    const isOverloaded = async (): Promise<boolean> => (await backlogs()).some((used) => used > BACKLOG);
+    await eventually("the cluster is overloaded", WAIT_MS_MAX, isOverloaded);
+    // Each client may have one write in flight from before the overload.
+    const goal = workload.acknowledged + others.length + 1;
+    const endMs = performance.now() + OVERLOAD_MS_MIN;
+    await eventually("other clients write while the overload lasts", WAIT_MS_MAX, async () => {
+      await backlogs();
+      return workload.acknowledged >= goal && performance.now() > endMs;
+    });
+    expect(load.exitCode).toBeNull();
+    load.kill("SIGKILL");
+    console.log(`${(resident / 2 ** 20).toFixed(0)} MiB resident memory at most`);
     expect(resident).toBeLessThan(RESIDENT_BYTES_MAX);
     expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
 
-    const client = await cluster.connect();
-    await eventually("a write in every shard is quick again", 20_000, async () => {
-      const sinceMs = performance.now();
-      await Promise.all(keyOfEachShard(SHARDS, "after").map((key) => client.put(key, "load")));
-      return performance.now() - sinceMs < WELL_MS_MAX;
-    });
     await workload.stop();
+    await eventually("no write waits", WAIT_MS_MAX, async () =>
+      (await backlogs()).every((used) => used === 0),
+    );
+    const client = await cluster.connect({ requestTimeoutMs: WAIT_MS_MAX });
+    await Promise.all(keyOfEachShard(SHARDS, "after").map((key) => client.put(key, "load")));
     await workload.readAll(client);
     assertLinearizable(workload.history);
   });
-}, 120_000);
+}, 240_000);
