@@ -34,7 +34,7 @@ let backgroundClient: BackgroundClient;
 
 beforeAll(async () => {
   node = cluster().nodes[0]!;
-  backgroundClient = new BackgroundClient(await cluster().connect());
+  backgroundClient = new BackgroundClient(await cluster().connect(), node);
 });
 
 /** A valid frame with one error, which `spoil` makes. */

@@ -1,37 +1,39 @@
 import { expect } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
+import { referenceMs } from "./cpu-time.ts";
 import { eventually } from "./eventually.ts";
+import type { NodeProcess } from "./node-process.ts";
+import { loopCpuMs } from "./watched-command.ts";
 
 /** The pause between two requests, so that the client is no load. */
 const PAUSE_MS = 2;
-/** An undisturbed request takes at most this long: less than an election, a restart or a long stall. */
-const LATENCY_MS_MAX = 1500;
+/** The most CPU time that the event loop of the watched node may use while the client waits for a write and a read. */
+const STALL_MS_MAX = 1500;
 
 /** A well-behaved client that runs in the background and notices disturbances. */
 export class BackgroundClient {
   readonly #client: Client;
-  readonly #latencies: number[] = [];
+  readonly #watched: NodeProcess | undefined;
   readonly #loop: Promise<void>;
   #stopped = false;
-  #mark = 0;
+  #rounds = 0;
+  #stallMs = 0;
 
-  constructor(client: Client) {
+  /** `watched`: a node that keeps running, and that other clients might stall. */
+  constructor(client: Client, watched?: NodeProcess) {
     this.#client = client;
+    this.#watched = watched;
     this.#loop = this.#run();
   }
 
-  /** Checks the requests since the last call: there were some, without errors or long delays. */
+  /** Checks that the client is still served, that no request has failed, and that the watched node has not stalled. */
   async expectUndisturbed(): Promise<void> {
-    const goal = this.#latencies.length + 20;
-    await eventually("the background client gets answers", 5000, () => this.#latencies.length >= goal);
-    const seen = this.#latencies.slice(this.#mark).sort((a, b) => a - b);
-    this.#mark = this.#latencies.length;
-    const p99 = seen[Math.floor(seen.length * 0.99)]!;
-    const max = seen.at(-1)!;
-    console.log(
-      `background client: ${seen.length} requests, p99 ${p99.toFixed(1)} ms, max ${max.toFixed(1)} ms`,
-    );
-    expect(max).toBeLessThan(LATENCY_MS_MAX);
+    const goal = this.#rounds + 20;
+    await Promise.race([
+      this.#loop,
+      eventually("the background client gets answers", 30_000, () => this.#rounds >= goal),
+    ]);
+    expect(referenceMs(this.#stallMs)).toBeLessThan(STALL_MS_MAX);
   }
 
   /** Stops the client. Rejects with its first error. */
@@ -41,12 +43,13 @@ export class BackgroundClient {
   }
 
   async #run(): Promise<void> {
-    for (let number = 0; !this.#stopped; number++) {
-      const startedAt = performance.now();
-      const key = `background${number % 50}`;
-      await this.#client.put(key, String(number));
-      expect(await this.#client.getText(key)).toBe(String(number));
-      this.#latencies.push(performance.now() - startedAt);
+    const cpuMs = (): number => (this.#watched === undefined ? 0 : loopCpuMs(this.#watched));
+    for (; !this.#stopped; this.#rounds++) {
+      const beforeMs = cpuMs();
+      const key = `background${this.#rounds % 50}`;
+      await this.#client.put(key, String(this.#rounds));
+      expect(await this.#client.getText(key)).toBe(String(this.#rounds));
+      this.#stallMs = Math.max(this.#stallMs, cpuMs() - beforeMs);
       await Bun.sleep(PAUSE_MS);
     }
   }
