@@ -1,4 +1,7 @@
-/** Processes that crash, freeze and are partitioned, while clients write and read all the time. */
+/**
+ * Processes that crash, freeze and are partitioned, while clients write and read all the time. The tests print how long
+ * a failover takes. `test/sim/cluster/partition.slow.test.ts` limits that time on a virtual clock.
+ */
 import { expect, test } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
@@ -14,8 +17,6 @@ import { startWorkload, type Workload } from "../support/workload.ts";
 const SEED = testSeed("faults");
 const CLIENTS = 8;
 const SHARDS = 8;
-/** A shard that lost its leader must accept writes again within this time. */
-const FAILOVER_MS_MAX = 2000;
 /** `KILLS=20 bun test test/e2e/faults.slow.test.ts -t "killed repeatedly"` shows a distribution. */
 const KILLS = Number(process.env.KILLS ?? 5);
 /** Longest time for the acknowledged writes that a test waits for. */
@@ -48,10 +49,10 @@ async function untilAllWritable(client: Client, keys: readonly string[], sinceMs
   return performance.now() - sinceMs;
 }
 
-test("the leader of most shards is killed repeatedly: nothing is lost, and writes resume within 2 s", async () => {
+test("the leader of most shards is killed repeatedly: nothing is lost, and every shard accepts writes again", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     const workload = startWorkload(await startClients(cluster), { seed: SEED });
-    const prober = await cluster.connect();
+    const prober = await cluster.connect({ requestTimeoutMs: PROGRESS_MS_MAX });
     const probes = keyOfEachShard(SHARDS, "probe");
     const failovers: number[] = [];
     const gaps: number[] = [];
@@ -69,7 +70,6 @@ test("the leader of most shards is killed repeatedly: nothing is lost, and write
     console.log(`from kill to a write in every shard, ms: ${list(failovers)}`);
     console.log(`longest time without any acknowledged write after each kill, ms: ${list(gaps)}`);
     await judge(workload, prober);
-    expect(Math.max(...failovers)).toBeLessThan(FAILOVER_MS_MAX);
   });
 }, 300_000);
 
@@ -147,7 +147,6 @@ test("a partitioned leader serves no stale reads, with lost packets or broken co
       const keys = keyOfEachShard(SHARDS, `parted-${how}`);
       const failoverMs = await untilAllWritable(others, keys, isolatedAt);
       console.log(`from a partition (${how}) to a write in every shard: ${failoverMs.toFixed(0)} ms`);
-      expect(failoverMs).toBeLessThan(FAILOVER_MS_MAX);
       // The node finds no way around the partition, and says so to clients that ask no other node.
       const redis = await RawConnection.open(parted.port);
       redis.send(utf8(`SET parted ${how}\r\n`));
@@ -164,7 +163,7 @@ test("a partitioned leader serves no stale reads, with lost packets or broken co
 async function connectPast(cluster: TestCluster, node: NodeProcess): Promise<Client> {
   return await cluster.connect({
     addresses: cluster.addresses(cluster.others(node)),
-    requestTimeoutMs: 10_000,
+    requestTimeoutMs: PROGRESS_MS_MAX,
   });
 }
 

@@ -1,8 +1,8 @@
 /**
- * Leaders that are cut off while clients write. The clients reach every node, and must be served by the majority soon.
+ * Leaders that are cut off while clients write. The clients reach every node, and must be served by the majority without waiting for a timeout.
  * `ROUNDS=5 bun test test/e2e/partitions.slow.test.ts` measures: the tests print the median and the longest time.
  */
-import { expect, test } from "bun:test";
+import { test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -12,9 +12,10 @@ import { RawConnection } from "../support/raw-connection.ts";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
 const SHARDS = 4;
-/** Clients that wait for a node that is cut off are served after this time at the earliest. */
-const REQUEST_TIMEOUT_MS = 5000;
 const TEST_MS_MAX = 120_000 + ROUNDS * 20_000;
+/** No request times out during a test, so a request that waits for the old leader blocks its client and fails the test. */
+const REQUEST_TIMEOUT_MS = 4 * TEST_MS_MAX;
+const FLAGS = ["--request-timeout-ms", String(REQUEST_TIMEOUT_MS)];
 
 /** Increments a counter again and again. Knows which increment is the first that began after a given time. */
 class Writer {
@@ -73,7 +74,7 @@ async function overRedis(node: NodeProcess, key: string): Promise<Writer> {
 }
 
 async function overLibrary(cluster: TestCluster, key: string): Promise<Writer> {
-  const client = await cluster.connect();
+  const client = await cluster.connect({ requestTimeoutMs: REQUEST_TIMEOUT_MS });
   return new Writer("library client", () => client.increment(key));
 }
 
@@ -82,9 +83,9 @@ const median = (numbers: readonly number[]): number =>
 
 for (const how of ["stall", "cut"] as const) {
   test(
-    `clients write again soon after a leader was cut off (${how})`,
+    `clients write again without a timeout after a leader was cut off (${how})`,
     async () => {
-      await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
+      await withCluster({ shards: SHARDS, proxies: "links", flags: FLAGS }, async (cluster) => {
         const times = new Map<string, number[]>();
         for (let round = 0; round < ROUNDS; round++) {
           const { shards } = await cluster.untilServing();
@@ -113,7 +114,6 @@ for (const how of ["stall", "cut"] as const) {
         for (const [kind, all] of times) {
           const [middle, longest] = [median(all), Math.max(...all)].map(Math.round);
           console.log(`${how}, ${kind}: median ${middle} ms, longest ${longest} ms, of ${all.length}`);
-          expect(longest).toBeLessThan(REQUEST_TIMEOUT_MS);
         }
       });
     },

@@ -1,11 +1,13 @@
-/** Nodes that crash and return, lose their majority, or are stopped. */
+/**
+ * Nodes that crash and return, lose their majority, or are stopped. Tests on a virtual clock limit the times: `partition.slow.test.ts`
+ * and `leader-transfer.test.ts` in `test/sim/cluster` for nodes, and `src/client/cluster-client.test.ts` for the client.
+ */
 import { expect, test } from "bun:test";
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
 import { NO_SESSION } from "../../protocol/messages.ts";
 import { type Client, FlotillaError } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
-import { DEFAULT_TIMINGS } from "../../src/settings/timings.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
@@ -17,8 +19,8 @@ import { startWorkload } from "../support/workload.ts";
 
 const SEED = testSeed("recovery");
 const SHARDS = 8;
-/** Extra time for a rejection on a busy machine. */
-const SLACK_MS = 1500;
+/** A node that has not answered by then hangs. */
+const ANSWER_MS_MAX = 30_000;
 /** The errors of a node or a client without a majority. */
 const REFUSALS: readonly ErrorName[] = ["UNAVAILABLE", "TIMEOUT"];
 /** The errors of a single node. It may also know a leader that it can't reach. */
@@ -99,14 +101,13 @@ test("a node that was down catches up, and can then replace another one", async 
 }, 60_000);
 
 /**
- * Checks that a node without a majority rejects writes and linearizable reads soon and clearly, and still answers stale
+ * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still answers stale
  * reads.
  */
 async function expectRefusals(node: NodeProcess, keys: readonly string[]): Promise<void> {
-  const boundMs = DEFAULT_TIMINGS.requestTimeoutMs + SLACK_MS;
   const startedAt = performance.now();
   const requests = keys.flatMap((key) => [put(beside(key), "refused"), get(key, "linearizable")]);
-  const answers = await Promise.all(requests.map((request) => askNode(node.port, request, boundMs)));
+  const answers = await Promise.all(requests.map((request) => askNode(node.port, request, ANSWER_MS_MAX)));
   console.log(`${node.id} rejected everything within ${(performance.now() - startedAt).toFixed(0)} ms`);
   for (const answer of answers) {
     if (answer.kind !== "error") throw new Error(`it answered ${Bun.inspect(answer)}`);
@@ -117,14 +118,8 @@ async function expectRefusals(node: NodeProcess, keys: readonly string[]): Promi
 }
 
 /** Checks the same through the client library, which retries until its own timeout. */
-async function expectClientRefusals(
-  client: Client,
-  keys: readonly string[],
-  timeoutMs: number,
-): Promise<void> {
-  const startedAt = performance.now();
+async function expectClientRefusals(client: Client, keys: readonly string[]): Promise<void> {
   const results = await Promise.allSettled([client.put(beside(keys[0]!), "refused"), client.get(keys[0]!)]);
-  expect(performance.now() - startedAt).toBeLessThan(timeoutMs + SLACK_MS);
   for (const result of results) {
     if (result.status === "fulfilled") throw new Error("a minority acknowledged a request");
     expect(result.reason).toBeInstanceOf(FlotillaError);
@@ -140,11 +135,10 @@ async function expectAllServed(cluster: TestCluster, client: Client, keys: reado
   for (const key of keys) expect(await client.getText(key)).toBe("after");
 }
 
-test("one of three nodes rejects requests in bounded time while the others are down or frozen, and serves again afterwards", async () => {
+test("one of three nodes rejects requests while the others are down or frozen, and serves again afterwards", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     // Longer than a client needs to notice a silent node, so that it can ask another one.
-    const timeoutMs = 4000;
-    const client = await cluster.connect({ requestTimeoutMs: timeoutMs });
+    const client = await cluster.connect({ requestTimeoutMs: 4000 });
     const keys = keyOfEachShard(SHARDS, "minority");
     const [left, ...gone] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
     for (const how of ["killed", "frozen"]) {
@@ -153,7 +147,7 @@ test("one of three nodes rejects requests in bounded time while the others are d
       if (how === "killed") await Promise.all(gone.map((node) => node.kill("SIGKILL")));
       else for (const node of gone) node.pause();
       await expectRefusals(left, keys);
-      await expectClientRefusals(client, keys, timeoutMs);
+      await expectClientRefusals(client, keys);
       if (how === "killed") await Promise.all(gone.map((node) => node.start()));
       else for (const node of gone) node.resume();
       await expectAllServed(cluster, client, keys);
@@ -161,7 +155,7 @@ test("one of three nodes rejects requests in bounded time while the others are d
   });
 }, 60_000);
 
-test("a leader that can't reach the others rejects requests in bounded time", async () => {
+test("a leader that can't reach the others rejects requests", async () => {
   await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
     const client = await cluster.connect();
     const keys = keyOfEachShard(SHARDS, "parted");
@@ -175,7 +169,7 @@ test("a leader that can't reach the others rejects requests in bounded time", as
   });
 }, 60_000);
 
-test("a node transfers its leadership on SIGTERM: no election delay, no lost data, exit code 0", async () => {
+test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     const clients = await Promise.all(Array.from({ length: 8 }, () => cluster.connect()));
     const workload = startWorkload(clients, { seed: SEED });
@@ -203,6 +197,5 @@ test("a node transfers its leadership on SIGTERM: no election delay, no lost dat
     await workload.readAll(await cluster.connect());
     assertLinearizable(workload.history);
     expect(workload.counts.unknown).toBe(0);
-    expect(Math.max(...gaps)).toBeLessThan(DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs);
   });
 }, 60_000);

@@ -1,4 +1,4 @@
-/** Leadership transfers that an operator requests, while the balancer prefers other leaders. */
+/** Leadership transfers that an operator requests, and those of a node that stops. */
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
@@ -36,4 +36,22 @@ test("a transfer succeeds and lasts, at any time between two rounds of the balan
   await pass(4 * DEFAULT_TIMINGS.maintenanceMs);
   expect(responses).toEqual(targets.map(() => ({ kind: "boolean", value: true })));
   expect(leaders()).toEqual(targets);
+});
+
+test("a node that stops hands over its shards before it ends, and within an election timeout", async () => {
+  const clock = new VirtualClock();
+  const random = seededRandom(testSeed("leader-transfer"));
+  const network = new MemoryNetwork(clock, random);
+  const shards = [0, 1, 2, 3].map(shardId);
+  const [leaving, ...others] = bootFounders(NAMES, { network, random, shards: shards.length });
+  const ledByOthers = (): number =>
+    shards.filter((shard) => others.some((other) => other.describe(shard, 0)?.role === "leader")).length;
+  await clock.until(() => clock.nowMs() > 5000);
+  expect(ledByOthers()).toBeLessThan(shards.length);
+
+  const fromMs = clock.nowMs();
+  leaving!.stop();
+  await clock.until(() => ledByOthers() === shards.length);
+  expect(leaving!.isRunning).toBe(true);
+  expect(clock.nowMs() - fromMs).toBeLessThan(DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs);
 });
