@@ -1,5 +1,6 @@
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import type { Query } from "../../protocol/messages.ts";
+import { errorResponse } from "../../protocol/errors.ts";
+import type { ClientResponse, Query } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { KeptPages } from "../data/tree/kept-pages.ts";
 import type { Replica } from "../shard/replica.ts";
@@ -14,6 +15,10 @@ import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 import { UnlockedView } from "./unlocked-view.ts";
 
 const KEPT_PAGES_BYTES = 1024 * 1024;
+const STARVED = errorResponse(
+  "BLOCKED",
+  "a disk is full, so this read across groups could not lock its keys, and it did not complete in time without locks; see flotilla doctor",
+);
 const NOTHING_TO_FINISH = { behindSinceMs: (): undefined => undefined };
 
 /**
@@ -25,6 +30,8 @@ export class UnlockedReads {
   readonly #context: BatchContext;
   readonly #queue: RequestQueue;
   readonly #machine: KeyValueMachine;
+  /** The number of the last failed attempt of each request. */
+  readonly #attempts = new WeakMap<PendingRequest, number>();
   #isBusy = false;
   #isStopped = false;
 
@@ -55,7 +62,9 @@ export class UnlockedReads {
   }
 
   add(request: Query, sink: ReplySink, requestId: number): void {
-    this.#queue.add(request, sink, requestId);
+    const reply = (_id: number, response: ClientResponse): void =>
+      sink.reply(requestId, response.kind === "error" && response.error === "BLOCKED" ? STARVED : response);
+    this.#queue.add(request, { reply }, requestId);
     if (!this.#isBusy) this.#serve().catch(this.#context.deps.fail);
   }
 
@@ -65,13 +74,20 @@ export class UnlockedReads {
 
   async #serve(): Promise<void> {
     const queue = this.#queue;
+    let attempts = 0;
     this.#isBusy = true;
     while (queue.length > 0 && !this.#isStopped) {
-      const failed: PendingRequest[] = [];
-      for (const pending of queue.take(this.#machine.sessions))
-        if (!(await this.#run(pending))) failed.push(pending);
-      queue.putBack(failed);
-      if (failed.length > 0) await pause(this.#context.deps, RETRY_MS);
+      // The others stay in the queue, where they expire. A failed request lets them go first.
+      const taken = queue.take(this.#machine.sessions);
+      const next = taken.reduce((a, b) =>
+        (this.#attempts.get(b) ?? 0) < (this.#attempts.get(a) ?? 0) ? b : a,
+      );
+      queue.putBack(taken.filter((pending) => pending !== next));
+      if (!(await this.#run(next))) {
+        this.#attempts.set(next, ++attempts);
+        queue.putBack([next]);
+        await pause(this.#context.deps, RETRY_MS);
+      }
       queue.expire();
     }
     queue.failAll(notLeader());

@@ -2,6 +2,9 @@
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import { errorResponse } from "../../protocol/errors.ts";
+import { Runs } from "../../src/coordinator/runs.ts";
+import { UnlockedReads } from "../../src/coordinator/unlocked-reads.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { CoordinatorRouter } from "../../src/routing/coordinator-router.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
@@ -21,8 +24,8 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map(({ node }) => node.stop()));
 });
 
-async function start(): Promise<RespClient> {
-  nodes = await startMemoryNodes(1, { shards: 4, groups: 4 });
+async function start(clock = systemClock()): Promise<RespClient> {
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, clock });
   return await RespClient.connect(nodes[0]!.port);
 }
 
@@ -101,4 +104,31 @@ test("a read on a full disk does not see a part of an unfinished transaction", a
   expect(await client.call("MSET", A, "new", B, "new")).toBe("+OK");
   const replies = await client.pipeline([["MULTI"], ["GET", A], ["GET", B], ["EXEC"]]);
   expect([replies.at(-1), isRead]).toEqual(["*2\r\n$3\r\nnew\r\n$3\r\nnew", true]);
+});
+
+test("slow reads on a full disk expire in the queue, with an error that names the disk", async () => {
+  const clock = systemClock();
+  const nowMs = clock.nowMs.bind(clock);
+  using client = await start(clock);
+  await client.pipeline([
+    ["MSET", A, "1", B, "1"],
+    ["GET", A],
+    ["GET", B],
+  ]);
+  const readers = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(nodes[0]!.port)));
+  const { fs, log } = nodes[0]!;
+  fs.capacityBytes = fs.usedBytes;
+  const waiting = client.call("SET", "filler", "x".repeat(1024 * 1024));
+  await eventually("a full disk", 10_000, () => log.lines.join().includes("is full"));
+  // The first read waits until all have arrived, and each takes two seconds.
+  using added = spyOn(UnlockedReads.prototype, "add");
+  using runs = spyOn(Runs.prototype, "add");
+  const arrived = eventually("all reads", 10_000, () => added.mock.calls.length === readers.length);
+  intercept(() => arrived.then(() => undefined));
+  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 2000 * runs.mock.calls.length);
+  const replies = await Promise.all(readers.map((reader) => reader.call("EVAL_RO", "return 1", "2", A, B)));
+  for (const reader of readers) reader.raw.close();
+  expect(replies.filter((reply) => reply.includes("a disk is full")).length).toBeGreaterThanOrEqual(7);
+  fs.capacityBytes = Number.POSITIVE_INFINITY;
+  await waiting;
 });
