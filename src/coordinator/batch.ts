@@ -12,7 +12,13 @@ import { Fetcher } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
 import { guessesAfter } from "./key-search.ts";
 import { pause, shardsOf } from "./participants.ts";
-import { hasSeveralSteps, PATIENCE, type PendingRequest, type RequestQueue } from "./request-queue.ts";
+import {
+  exceededLimit,
+  hasSeveralSteps,
+  PATIENCE,
+  type PendingRequest,
+  type RequestQueue,
+} from "./request-queue.ts";
 import { Runs } from "./runs.ts";
 import type { UnlockedView } from "./unlocked-view.ts";
 
@@ -88,7 +94,6 @@ export class Batch {
     const { runs } = this;
     const startedMs = clock.nowMs();
     const isShared = this.#requests.length > 1 || hasSeveralSteps(this.#requests[0]!);
-    if (this.#requests[0]!.refusal !== undefined) this.#exhaust(this.#requests[0]!.refusal);
     await this.#fetch(this.#requests.map(({ declared, search }) => declared.concat(search.found)));
     this.#setTime();
     for (let round = 1; !isOver(); round++) {
@@ -143,6 +148,7 @@ export class Batch {
     const endMs = clock.nowMs() + deps.timings.waitMs * ROUND_SHARE;
     for (let pausedMs = clock.nowMs(); runs.list.length < this.#requests.length && !runs.isFull; ) {
       if (clock.nowMs() - pausedMs >= SLICE_MS) {
+        runs.undoVariables();
         await pause(deps, 0);
         pausedMs = clock.nowMs();
       }
@@ -152,6 +158,7 @@ export class Batch {
         this.postponed.push(...this.#requests.splice(index, 1));
       if (clock.nowMs() >= endMs) break;
     }
+    runs.undoVariables();
     this.#postponeRemaining();
   }
 
@@ -187,13 +194,10 @@ export class Batch {
     const { env, timings } = this.#context.deps;
     // A further round would need a run after it, and the request may have waited for other batches.
     const isLate = env.clock.nowMs() + 2 * roundMs >= startedMs + PATIENCE * timings.waitMs;
-    if (this.#keys.bytes > FETCHED_BYTES_MAX) this.#exhaust(`may read at most ${FETCHED_BYTES_MAX} bytes`);
+    if (this.#keys.bytes > FETCHED_BYTES_MAX)
+      this.#keys.exhausted = exceededLimit(`may read at most ${FETCHED_BYTES_MAX} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)
-      this.#exhaust(`must find its keys within ${timings.waitMs} ms`);
-  }
-
-  #exhaust(limit: string): void {
-    this.#keys.exhausted = `a step across Raft groups ${limit}; nothing was changed. Divide the work, or give its keys the same {hash tag}`;
+      this.#keys.exhausted = exceededLimit(`must find its keys within ${timings.waitMs} ms`);
   }
 
   #postponeRemaining(): void {

@@ -49,8 +49,8 @@ export interface PendingRequest {
   delays: number;
   /** It has exceeded the limits of a shared batch, so its first step gets a batch of its own. */
   isAlone: boolean;
-  /** The limit on keys that its step exceeds. It then locks nothing, and fails at its first key. */
-  refusal: string | undefined;
+  /** The response if its step has too many keys. It then locks nothing, and does not run. */
+  readonly refusal: ErrorResponse | undefined;
 }
 
 /**
@@ -76,6 +76,11 @@ const NOT_EXECUTED = errorResponse(
   "BLOCKED",
   "the coordinator could not execute the request in time; nothing was done",
 );
+
+/** The message for a step that exceeds a limit of the coordinator. */
+export function exceededLimit(limit: string): string {
+  return `a step across Raft groups ${limit}; nothing was changed. Divide the work, or give its keys the same {hash tag}`;
+}
 
 export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): boolean {
   return ((request as LocalCall).pipeline?.steps.length ?? 1) > 1;
@@ -136,7 +141,7 @@ export class RequestQueue {
       remembered: undefined,
       awaited: undefined,
       delays: 0,
-      isAlone: refusal !== undefined,
+      isAlone: false,
       refusal,
     });
   }
@@ -249,7 +254,7 @@ export class RequestQueue {
     pending.search = new KeySearch();
   }
 
-  #refusalOf(needs: readonly KeyNeed[]): string | undefined {
+  #refusalOf(needs: readonly KeyNeed[]): ErrorResponse | undefined {
     const { host, timings } = this.#deps;
     const keysMax = Math.max(STEP_KEYS_MAX, STEP_KEYS_PER_WAIT_MS * timings.waitMs);
     if (needs.length <= keysMax || this.#replica.members.voters.length === 1) return undefined;
@@ -257,7 +262,8 @@ export class RequestQueue {
     for (const need of needs) {
       host.budget.work.charge();
       distinct.set(need);
-      if (distinct.size > keysMax) return `may name at most ${keysMax} keys`;
+      if (distinct.size > keysMax)
+        return errorResponse("TOO_LARGE", exceededLimit(`may name at most ${keysMax} keys`));
     }
     return undefined;
   }

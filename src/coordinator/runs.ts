@@ -78,6 +78,8 @@ export class Runs {
   readonly #layout: KeyLayout;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
+  /** The first run since `undoVariables` that has called a function on unfetched data. */
+  #firstInDoubt: { readonly undo: () => boolean; readonly misses: Misses } | undefined;
 
   constructor(
     deps: CoordinatorDependencies,
@@ -135,7 +137,7 @@ export class Runs {
    * write. Only a participant can assign that revision, so the request must wait for a later batch.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
-    const { request, remembered, seed } = pending;
+    const { request, remembered, refusal, seed } = pending;
     const transaction = this.#transaction;
     const start = this.mutations.length;
     const misses = new Misses(guessesMax);
@@ -149,7 +151,9 @@ export class Runs {
       waits: [],
       isInDoubt: () =>
         !this.#keys.confirms(misses) || this.list.some((run) => !this.#keys.confirms(run.misses)),
-      reject: () => misses.reject(),
+      undoLater: (undo: () => boolean) => {
+        this.#firstInDoubt ??= { undo, misses };
+      },
       stepEnded,
     };
     this.#keys.misses = misses;
@@ -157,7 +161,11 @@ export class Runs {
     let response: WriteResponse | undefined;
     let bytes = 0;
     try {
-      response = remembered ?? this.#machine.gate.validate(request.keyspace) ?? this.#execute(pending, trial);
+      response =
+        remembered ??
+        refusal ??
+        this.#machine.gate.validate(request.keyspace) ??
+        this.#execute(pending, trial);
       bytes = this.#measure(response, trial);
     } catch (error) {
       response = failureResponse(error, this.#deps.env.log);
@@ -171,6 +179,15 @@ export class Runs {
     const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
     this.list.push({ pending, response, trial, misses, start, share, steps, latestWallMs: clock.latestMs });
     return true;
+  }
+
+  /**
+   * Undoes what runs on unfetched data have done to the variables of function libraries, and rejects those runs if that was anything. To be
+   * called before other requests can run. Until then, later runs see these variables, and so reveal the keys that they will really use.
+   */
+  undoVariables(): void {
+    if (this.#firstInDoubt?.undo()) this.#firstInDoubt.misses.reject();
+    this.#firstInDoubt = undefined;
   }
 
   #clockOf(pending: PendingRequest): ReplayedClock {

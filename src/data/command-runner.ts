@@ -43,8 +43,8 @@ export interface Trial {
   readonly waits: Omit<KeyWait, "shard">[];
   /** Whether this run or an earlier one of its batch has used unfetched data. */
   isInDoubt(): boolean;
-  /** Makes the coordinator repeat the run, even if its guesses were right. */
-  reject(): void;
+  /** The coordinator calls `undo` before it lets other requests run. If that returns `true`, it repeats the run even if its guesses were right. */
+  undoLater(undo: () => boolean): void;
   /** Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which may also be sent in parts. */
   stepEnded(isDivisible: boolean): void;
 }

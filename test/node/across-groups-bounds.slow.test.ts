@@ -73,10 +73,17 @@ test(
     const counts = countLocks();
     const replies = await client.pipeline([
       ["MSETNX", C, "1", D, "1"],
+      ["MULTI"],
+      ["FLUSHDB"],
       ["MSETNX", ...range(100_001, (i) => [`many:${i}`, "v"]).flat()],
+      ["EXEC"],
       ["MSETNX", "many:0", "1", "many:1", "1"],
     ]);
-    expect(replies).toEqual([":1", expect.stringContaining("may name at most 100000 keys"), ":1"]);
+    expect([replies[0], ...replies.slice(-2)]).toEqual([
+      ":1",
+      expect.stringContaining("may name at most 100000 keys"),
+      ":1",
+    ]);
     expect(Math.max(...counts.keysByBatch.values())).toBeLessThanOrEqual(4);
   },
   TEST_MS_MAX,

@@ -1,16 +1,19 @@
 /** A call of a function that is discarded and repeated leaves no trace in the variables of its library. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { Runs } from "../../src/coordinator/runs.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 /** One key for each group. `B` exists and `C` does not. */
 const [A, B, C] = keyPerShard(4) as [string, string, string];
+const clock = systemClock();
 let nodes: MemoryNode[];
 let client: RespClient;
 
 beforeAll(async () => {
-  nodes = await startMemoryNodes(1, { shards: 4, groups: 4 });
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, clock });
   client = await RespClient.connect(nodes[0]!.port);
   await client.call("SET", B, "7");
 });
@@ -65,4 +68,16 @@ test("a counter counts each call once", async () => {
 test("a library with a large state is not reset by every call", async () => {
   await load("local n, t = 0, {} for i = 1, 5000 do t[i] = i end", "n = n + 1 get() return t[n]");
   for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${i}`);
+});
+
+test("calls in one batch find the keys that they name after a variable together", async () => {
+  await load("local n = 0", "n = n + 1 redis.call('set', 'counted:' .. n, 'v') return n");
+  const clients = await Promise.all(Array.from({ length: 40 }, () => RespClient.connect(nodes[0]!.port)));
+  // Without a pause between the runs, their number does not depend on the speed of the machine.
+  using _clock = spyOn(clock, "nowMs").mockReturnValue(clock.nowMs());
+  using runs = spyOn(Runs.prototype, "add");
+  const ids = await Promise.all(clients.map((each) => each.call("FCALL", "f", "2", A, B)));
+  for (const each of clients) each.raw.close();
+  expect(new Set(ids)).toEqual(new Set(clients.map((_, i) => `:${i + 1}`)));
+  expect(runs.mock.calls.length).toBeLessThanOrEqual(3 * clients.length);
 });

@@ -107,9 +107,13 @@ export class LuaInterpreter {
     });
   }
 
+  get hasTentativeCalls(): boolean {
+    return !this.#saved.isEmpty;
+  }
+
   /** Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether it has undone anything. */
-  endTentativeCalls(undoes: () => boolean): boolean {
-    return !this.#saved.isEmpty && this.#saved.end(undoes(), (sha) => this.#unload(sha));
+  endTentativeCalls(undoes: boolean): boolean {
+    return this.hasTentativeCalls && this.#saved.end(undoes, (sha) => this.#unload(sha));
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */

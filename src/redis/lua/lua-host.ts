@@ -26,8 +26,12 @@ export class LuaHost {
     this.#use((interpreter) => interpreter.run(run, writer));
   }
 
+  get hasTentativeCalls(): boolean {
+    return this.#interpreter?.hasTentativeCalls ?? false;
+  }
+
   /** See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of `WorkMeter.measure`. */
-  endTentativeCalls(undoes: () => boolean): boolean {
+  endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;
   }
 

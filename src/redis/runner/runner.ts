@@ -63,7 +63,6 @@ const COORDINATED_PIPELINE_MS_MAX = 50;
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
-const NEVER = (): boolean => false;
 const MUST_DIVIDE = errorResponse(
   "CROSS_SHARD",
   "the keys of the first command belong to several groups; nothing was done",
@@ -115,8 +114,9 @@ export class RedisRunner implements CommandRunner {
         this.#execute(request, pipeline, transaction, work, trial),
       );
     }
-    // Other calls may run before the coordinator decides about a run, and must not see variables that rest on a guess.
-    if (this.#lua?.endTentativeCalls(() => trial?.isInDoubt() ?? true)) trial?.reject();
+    const lua = this.#lua;
+    if (lua?.hasTentativeCalls && trial?.isInDoubt()) trial.undoLater(() => lua.endTentativeCalls(true));
+    else lua?.endTentativeCalls(trial === undefined);
     this.#reply.reset();
     this.#reports.length = 0;
     return error ?? result.view();
@@ -227,7 +227,7 @@ export class RedisRunner implements CommandRunner {
         return obstacle;
       }
       // The calls of a step that has ended the pipeline above are undone in `run`.
-      if (trial === undefined) this.#lua.endTentativeCalls(NEVER);
+      if (trial === undefined) this.#lua.endTentativeCalls(false);
       for (const report of this.#reports)
         if (trial === undefined) report();
         else trial.reports.push(report);
