@@ -67,9 +67,17 @@ test(
 test(
   "a step with too many keys for a replicated coordinator locks nothing, and fails alone",
   async () => {
-    nodes = await startMemoryNodes(3, { shards: SHARDS, groups: SHARDS, timings: {} });
+    const clock = systemClock();
+    nodes = await startMemoryNodes(3, {
+      shards: SHARDS,
+      groups: SHARDS,
+      clock,
+      timings: { electionTimeoutMs: 1250 },
+    });
     using client = await RespClient.connect(nodes[0]!.port);
     expect(await client.call("MSET", A, "1", B, "1")).toBe("+OK");
+    // The limit depends on the request timeout, so that keeps its default, and the clock stops instead.
+    using _stopped = spyOn(clock, "nowMs").mockReturnValue(clock.nowMs());
     const counts = countLocks();
     const replies = await client.pipeline([
       ["MSETNX", C, "1", D, "1"],
@@ -92,7 +100,7 @@ test(
 test(
   "a replica sends heartbeats while it applies a large step",
   async () => {
-    using client = await start();
+    using client = await start({ timings: { ...TIMINGS, commandCpuMs: 40_000 } });
     const { apply } = GroupData.prototype;
     let applied = 0;
     let mostApplied = 0;

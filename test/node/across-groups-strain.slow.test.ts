@@ -160,7 +160,7 @@ test("many slow steps do not hold their locks until other requests fail", async 
 
 test("two large commits that wait for silent groups are encoded once, and do not stop the other groups", async () => {
   const connect = await start(1, {
-    timings: { ...TIMINGS, electionTimeoutMs: 1000, requestTimeoutMs: 100_000 },
+    timings: { ...TIMINGS, electionTimeoutMs: 1000, requestTimeoutMs: 100_000, commandCpuMs: 40_000 },
   });
   using client = await connect();
   await client.pipeline([["MSET", A, "0", B, "0", C, "0", D, "0"], ...[B, C].map((key) => ["GET", key])]);

@@ -60,9 +60,8 @@ test("patterns need permission to read all keys, and the last destination to wri
 });
 
 test("a repeated element cannot multiply a long weight beyond the limit", async () => {
-  // Copying 256 MiB can take more CPU time than the default allows, and that limit is not the subject here.
-  using client = await RespClient.connect((await start({}, { timings: { commandCpuMs: 60_000 } })).port);
-  await client.call("SET", "weight:a", "w".repeat(1024 * 1024));
+  using client = await RespClient.connect((await start({ heldBytesMax: 4 * 1024 * 1024 })).port);
+  await client.call("SET", "weight:a", "w".repeat(64 * 1024));
   await client.call("RPUSH", "list", ...new Array<string>(256).fill("a"));
   const sort = ["SORT", "list", "BY", "weight:*", "ALPHA", "LIMIT", "0", "1"];
   expect(await client.call(...sort)).toStartWith("-ERR a command may hold at most");
