@@ -1,7 +1,8 @@
 /** The requests that the coordinator sends to the leaders of the groups that take part in a batch. `README.md` describes the bytes. */
 
+import type { ShardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
-import { BATCH_ID, ITEMS_MAX, SHARD_LIST } from "../log/batch-commands.ts";
+import { BATCH_ID, type BatchId, ITEMS_MAX, SHARD_LIST } from "../log/batch-commands.ts";
 import {
   BOOL,
   BYTES,
@@ -18,7 +19,7 @@ import {
   unionOf,
   type ValueOf,
 } from "./body-items.ts";
-import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
+import { type AdminKind, adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 
 const PLACE = { shard: SHARD, keyspace: orNil(KEYSPACE) };
 const TOKENS = listOf(TEXT, ITEMS_MAX, "tokens");
@@ -73,8 +74,14 @@ export const FOUND = unionOf("the result", {
  * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found` for each of the first needs.
  * That is null if the shard belongs to another group or refuses the batch.
  */
-export interface LockKeys extends RequestOf<typeof lockKeys> {}
-const lockKeys = adminRequest({
+export interface LockKeys {
+  readonly kind: "lockKeys";
+  readonly shard: ShardId;
+  readonly id: BatchId;
+  readonly needs: readonly Need[];
+}
+// Inferred types would repeat the whole union of needs in the package's declarations, many times over.
+const lockKeys: AdminKind<LockKeys, 93, "participant"> = adminRequest({
   type: 93,
   feature: "coordinator",
   needsShards: true,
@@ -84,8 +91,10 @@ const lockKeys = adminRequest({
 });
 
 /** Like `lockKeys`, but a linearizable read that takes no locks. In the response, the group's revision follows its log time. */
-export interface ReadKeys extends RequestOf<typeof readKeys> {}
-const readKeys = {
+export interface ReadKeys extends Pick<LockKeys, "shard" | "needs"> {
+  readonly kind: "readKeys";
+}
+const readKeys: Omit<AdminKind<ReadKeys, 95, "participant">, "access"> & { readonly access: "read" } = {
   ...adminRequest({
     type: 95,
     feature: "unlockedReads",
@@ -95,7 +104,7 @@ const readKeys = {
     describe: ({ shard }) => `read of keys in the group of shard ${shard}`,
   }),
   access: "read",
-} as const;
+};
 
 /** What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may begin another. */
 export interface KeyWait extends ValueOf<typeof KEY_WAIT> {}
