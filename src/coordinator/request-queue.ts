@@ -149,12 +149,27 @@ export class RequestQueue {
   /** Returns requests that a batch has not executed. They keep their place. */
   putBack(requests: readonly PendingRequest[]): void {
     if (requests.length === 0) return;
-    for (const pending of requests) {
-      this.#bytes += pending.bytes;
-      this.#prefersShared ||= pending.isAlone;
-      if (pending.isAlone && hasSeveralSteps(pending)) this.#keepFirstStep(pending);
-    }
+    for (const pending of requests) this.#readmit(pending);
     this.#requests = [...requests, ...this.#requests].sort((a, b) => a.startedMs - b.startedMs);
+  }
+
+  /** Returns a request that was not executed, and lets the others go first. */
+  putLast(pending: PendingRequest): void {
+    this.#readmit(pending);
+    this.#requests.push(pending);
+  }
+
+  #readmit(pending: PendingRequest): void {
+    this.#bytes += pending.bytes;
+    this.#prefersShared ||= pending.isAlone;
+    if (pending.isAlone && hasSeveralSteps(pending)) this.#keepFirstStep(pending);
+  }
+
+  /** The queue must not be empty. */
+  takeFirst(): PendingRequest {
+    const pending = this.#requests.shift()!;
+    this.#bytes -= pending.bytes;
+    return pending;
   }
 
   /** The requests of the next batch. `sessions` must hold the responses of all earlier batches. */

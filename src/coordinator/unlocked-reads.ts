@@ -29,9 +29,6 @@ const NOTHING_TO_FINISH = { behindSinceMs: (): undefined => undefined };
 export class UnlockedReads {
   readonly #context: BatchContext;
   readonly #queue: RequestQueue;
-  readonly #machine: KeyValueMachine;
-  /** The number of the last failed attempt of each request. */
-  readonly #attempts = new WeakMap<PendingRequest, number>();
   #isBusy = false;
   #isStopped = false;
 
@@ -44,7 +41,6 @@ export class UnlockedReads {
     const queue = new RequestQueue(deps, NOTHING_TO_FINISH, replica);
     const isOver = (): boolean => this.#isStopped;
     this.#queue = queue;
-    this.#machine = machine;
     this.#context = {
       deps,
       replica,
@@ -74,18 +70,12 @@ export class UnlockedReads {
 
   async #serve(): Promise<void> {
     const queue = this.#queue;
-    let attempts = 0;
     this.#isBusy = true;
     while (queue.length > 0 && !this.#isStopped) {
       // The others stay in the queue, where they expire. A failed request lets them go first.
-      const taken = queue.take(this.#machine.sessions);
-      const next = taken.reduce((a, b) =>
-        (this.#attempts.get(b) ?? 0) < (this.#attempts.get(a) ?? 0) ? b : a,
-      );
-      queue.putBack(taken.filter((pending) => pending !== next));
+      const next = queue.takeFirst();
       if (!(await this.#run(next))) {
-        this.#attempts.set(next, ++attempts);
-        queue.putBack([next]);
+        queue.putLast(next);
         await pause(this.#context.deps, RETRY_MS);
       }
       queue.expire();
