@@ -29,6 +29,8 @@ import { Generation } from "./generation.ts";
 import { KeptWaits } from "./kept-waits.ts";
 import { UnlockedReads } from "./unlocked-reads.ts";
 
+const FULL_DISK_HINT = "a disk is full, see flotilla doctor";
+
 /** Exists on every node, and works while the node leads shard 0. */
 export class Coordinator {
   readonly stats = new CoordinatorStats();
@@ -78,8 +80,7 @@ export class Coordinator {
       sink.reply(requestId, RESTORING);
     else {
       try {
-        if (request.kind === "query") this.#read(replica, request, sink, requestId);
-        else this.#start(replica).add(request, sink, requestId);
+        this.#add(replica, request, sink, requestId);
       } catch (error) {
         sink.reply(requestId, failureResponse(error, this.#deps.env.log));
       }
@@ -105,25 +106,38 @@ export class Coordinator {
   }
 
   /** A read takes no locks if this node's disk is full, or if it has failed while that of a participant is. */
-  #read(replica: Replica, request: Query, sink: ReplySink, requestId: number): void {
-    const { env, features, host, machineOf, timings } = this.#deps;
-    const machine = machineOf(replica.group)!;
-    // A blocking command needs the finish of a batch, which tells the groups who waits.
-    const mayBeUnlocked = (): boolean =>
-      features.isActive("unlockedReads") && !(request.isPipeline && pipelineOf(request).ticket !== undefined);
-    const readUnlocked = (): void => {
-      if (!this.#unlocked?.isBusy)
-        this.#unlocked = new UnlockedReads(this.#deps, replica, machine, this.stats);
-      this.#unlocked.add(request, sink, requestId);
-    };
+  #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
+    const { env, host, timings } = this.#deps;
     const reply = (_id: number, response: ClientResponse): void => {
       const isBlocked = response.kind === "error" && response.error === "BLOCKED";
-      if (isBlocked && env.clock.nowMs() - this.#diskFullMs < timings.waitMs && mayBeUnlocked())
-        readUnlocked();
-      else sink.reply(requestId, response);
+      if (!isBlocked || env.clock.nowMs() - this.#diskFullMs >= timings.waitMs)
+        sink.reply(requestId, response);
+      else if (this.#mayBeUnlocked(request)) this.#unlockedReads(replica).add(request, sink, requestId);
+      else sink.reply(requestId, { ...response, message: `${response.message}; ${FULL_DISK_HINT}` });
     };
-    if (host.readOnlyReason !== undefined && mayBeUnlocked()) readUnlocked();
+    if (host.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
+      this.#unlockedReads(replica).add(request, sink, requestId);
     else this.#start(replica).add(request, { reply }, requestId);
+  }
+
+  /** A blocking command needs the finish of a batch, which tells the groups who waits. */
+  #mayBeUnlocked(request: AtomicRequest): request is Query {
+    return (
+      request.kind === "query" &&
+      this.#deps.features.isActive("unlockedReads") &&
+      !(request.isPipeline && pipelineOf(request).ticket !== undefined)
+    );
+  }
+
+  #unlockedReads(replica: Replica): UnlockedReads {
+    if (!this.#unlocked?.isBusy)
+      this.#unlocked = new UnlockedReads(
+        this.#deps,
+        replica,
+        this.#deps.machineOf(replica.group)!,
+        this.stats,
+      );
+    return this.#unlocked;
   }
 
   /**

@@ -106,6 +106,14 @@ test("a read on a full disk does not see a part of an unfinished transaction", a
   expect([replies.at(-1), isRead]).toEqual(["*2\r\n$3\r\nnew\r\n$3\r\nnew", true]);
 });
 
+test("a write that a full participant cannot lock names the disk, and changes nothing", async () => {
+  using client = await start();
+  await client.call("SET", B, "old");
+  intercept(async ({ shard }) => (shard === 1 ? "full" : undefined));
+  expect(await client.call("RENAME", B, A)).toContain("a disk is full");
+  expect(await client.call("GET", B)).toBe("$3\r\nold");
+});
+
 test("slow reads on a full disk expire in the queue, with an error that names the disk", async () => {
   const clock = systemClock();
   const nowMs = clock.nowMs.bind(clock);
