@@ -14,9 +14,25 @@ test("a key of S3 is hidden, also with a slash", () => {
   expect(withoutUrlPassword("s3://id:a/b@bucket/prefix")).toBe("s3://(redacted)@bucket/prefix");
 });
 
-test.each(["ada@example.org", "@ redis://host", "s3://bucket/ada@host", "redis://[[user]:password@]host"])(
-  "%s stays",
-  (text) => {
-    expect(withoutUrlPassword(text)).toBe(text);
-  },
-);
+test.each([
+  ['"redis://host:1?db=0&password=a/b"', '"redis://host:1?db=0&password=(redacted)"'],
+  ["redis:/:secret@host", "redis://(redacted)@host"],
+  [
+    "https://app:secret@host/a script: 1f, on @user_script:1.",
+    "https://(redacted)@host/a script: 1f, on @user_script:1.",
+  ],
+])("the password of %s is hidden", (text, shown) => {
+  expect(withoutUrlPassword(text)).toBe(shown);
+});
+
+test.each([
+  "ada@example.org",
+  "@ redis://host",
+  "s3://bucket/ada@host",
+  "redis://[[user]:password@]host",
+  '["https://example.org/a","ada@example.org"]',
+  "no page http://host:80/a script: 1f, on @user_script:1.",
+  "redis://host script: f, on @user_function:1.",
+])("%s stays", (text) => {
+  expect(withoutUrlPassword(text)).toBe(text);
+});
