@@ -112,7 +112,8 @@ export class RecordReader {
       if (!(error instanceof Oversized)) throw error;
       return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
     }
-    if (type === "string" && !this.#keeps(content)) return undefined;
+    if ((type === "string" || this.#rules.omitsNulls) && !this.#keeps(content)) return undefined;
+    const { omittedNulls } = this.#rules;
     let value: Value;
     if (hasParts) value = { type: "parts", parts: this.#parts(fields, type) };
     else
@@ -120,6 +121,9 @@ export class RecordReader {
         type === "string"
           ? { type, bytes: bytesOf(content) }
           : collectionOf(type, content, own("stream"), this.#keeps);
+    const isEmpty =
+      "elements" in value && type !== "stream" && (value.elements as readonly unknown[]).length === 0;
+    if (isEmpty && this.#rules.omittedNulls > omittedNulls) return undefined;
     const item: KeyItem = {
       kind: "key",
       keyspace,

@@ -9,6 +9,8 @@ import { expiryOf } from "./time-to-live.ts";
 
 /** The rules for keys, nulls and times to live in one JSON file. A result that may surprise the user causes a notice at its first line. */
 export class JsonRules {
+  readonly omitsNulls: boolean;
+  omittedNulls = 0;
   readonly #job: Job;
   readonly #options: SourceOptions;
   readonly #notices = new Set<string>();
@@ -16,6 +18,7 @@ export class JsonRules {
   constructor(job: Job, options: SourceOptions) {
     this.#job = job;
     this.#options = options;
+    this.omitsNulls = options.omitsNulls === true;
   }
 
   /** `name` is a `plainName`. Throws `Refusal`. */
@@ -35,9 +38,9 @@ export class JsonRules {
   /** Whether a value or an element is imported. */
   keeps(value: unknown, line: number): boolean {
     if (value !== null) return true;
-    if (this.#options.omitsNulls) return false;
-    this.#notice("null", line, 'a null is stored as the text "null"; --omit-nulls leaves nulls out');
-    return true;
+    if (this.omitsNulls) this.omittedNulls++;
+    else this.#notice("null", line, 'a null is stored as the text "null"; --omit-nulls leaves nulls out');
+    return !this.omitsNulls;
   }
 
   /** The expiry time from the field of `--ttl-column`. Throws `Refusal`. */

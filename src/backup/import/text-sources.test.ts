@@ -229,6 +229,17 @@ describe("JSON", () => {
     expect((await read("json", '{"a":null,"b":1}', { omitsNulls: true })).found).toEqual([["b", "1"]]);
   });
 
+  test("--omit-nulls leaves out a collection that is null, or has only nulls", async () => {
+    const values = [
+      ["hash", null],
+      ["hash", { a: null }],
+      ["set", [null]],
+      ["list", [null, "a"]],
+    ];
+    const lines = values.map(([type, value], key) => JSON.stringify({ key, type, value })).join("\n");
+    expect(await read("jsonl", lines, { omitsNulls: true })).toEqual({ found: [["3", ["a"]]], warnings: [] });
+  });
+
   test.each([{}, { valueColumn: "a" }])("a key that is an object causes one notice (%j)", async (options) => {
     const lines = ['{"base64":"YQ=="}', '{"$oid":"65"}', "[1]"].map((id) => `{"_id":${id},"a":1}`);
     expect((await read("jsonl", lines.join("\n"), { keyColumn: "_id", ...options })).warnings).toEqual([
