@@ -77,7 +77,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         flags: ["stale"],
         summary: "Returns the state of the cluster.",
         run: withTopology((writer, context, topology) =>
-          writer.verbatim(clusterInfoText(context.server.cluster.self, topology)),
+          writer.verbatim(clusterInfoText(context.server.cluster.self, topology, viewFor(context, topology))),
         ),
       },
       {

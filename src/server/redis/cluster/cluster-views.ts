@@ -148,8 +148,8 @@ export function healthOf(
   return receivedIndex === 0 ? "loading" : "online";
 }
 
-/** The fields of CLUSTER INFO that have a counterpart here. */
-export function clusterInfoText(self: NodeId, { shards, nodes }: Topology): string {
+/** The fields of CLUSTER INFO that have a counterpart here. `view` is the `clientView` of the topology. */
+export function clusterInfoText(self: NodeId, { shards, nodes }: Topology, view: Topology): string {
   const led = shards.filter(({ leader }) => leader !== null);
   const slotsOf = (count: number): number => Math.round((count * SLOTS) / shards.length);
   const terms = shards.map(({ term }) => term);
@@ -160,7 +160,7 @@ export function clusterInfoText(self: NodeId, { shards, nodes }: Topology): stri
     ["cluster_slots_pfail", 0],
     ["cluster_slots_fail", slotsOf(shards.length - led.length)],
     ["cluster_known_nodes", nodes.length],
-    ["cluster_size", new Set(led.map(({ leader }) => leader)).size],
+    ["cluster_size", new Set(view.shards.flatMap(({ leader }) => leader ?? [])).size],
     ["cluster_current_epoch", Math.max(0, ...terms)],
     ["cluster_my_epoch", epochOf({ shards }, self)],
   ];

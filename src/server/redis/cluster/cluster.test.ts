@@ -64,11 +64,12 @@ describe("slots in ranges", () => {
   });
 
   test("the state of the cluster is fail while a shard has no leader", () => {
-    const info = clusterInfoText(n2, topology(alike, 1));
+    const [failed, whole] = [topology(alike, 1), topology([place(n1, n1)], 1)];
+    const info = clusterInfoText(n2, failed, failed);
     expect(info).toContain("cluster_state:fail\r\n");
     expect(info).toContain("cluster_slots_ok:12288\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:4096\r\n");
     expect(info).toContain("cluster_size:2\r\ncluster_current_epoch:3\r\ncluster_my_epoch:3\r\n");
-    expect(clusterInfoText(n1, topology([place(n1, n1)], 1))).toContain("cluster_state:ok\r\n");
+    expect(clusterInfoText(n1, whole, whole)).toContain("cluster_state:ok\r\n");
   });
 });
 
@@ -105,6 +106,7 @@ test("each node has one role in every reply of CLUSTER", async () => {
     expect(roles).toEqual(
       [7001, 7002, 7003, 7004].map((one) => [one, masters.includes(one) ? "master" : "slave"]),
     );
+    expect(String(await client.send("CLUSTER", ["INFO"]))).toContain(`cluster_size:${masters.length}\r\n`);
     // A replica names its master.
     const ids = lines.map((line) => line.split(" ")[0]!);
     expect(ids).toContain(lines[2]!.split(" ")[3]!);
