@@ -31,6 +31,8 @@ export interface Run {
   readonly misses: Misses;
   /** The position of its first mutation. */
   readonly start: number;
+  /** The index of the first run to discard with this one. Changes to variables are known only for the runs in doubt as a whole. */
+  readonly repeatsFrom: number;
   /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
   readonly share: number;
   readonly steps: Readonly<Steps>;
@@ -79,7 +81,12 @@ export class Runs {
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
   /** The first run since `undoVariables` that has called a function on unfetched data. */
-  #firstInDoubt: { readonly undo: () => boolean; readonly misses: Misses } | undefined;
+  #firstInDoubt:
+    | { readonly undo: () => boolean; readonly index: number; readonly misses: Misses }
+    | undefined;
+  /** The fetched keys are not locked, so all runs are in doubt until `confirm`. */
+  isProvisional = false;
+  #hasUndoneChanges = false;
 
   constructor(
     deps: CoordinatorDependencies,
@@ -123,9 +130,10 @@ export class Runs {
     this.#keys.setTime(nowMs);
   }
 
-  /** Discards the runs after the first `length`. */
-  truncate(length: number): void {
-    if (length >= this.list.length) return;
+  /** Discards the run at this index, all later ones, and the earlier ones that depend on it. */
+  truncate(index: number): void {
+    const length = this.list[index]?.repeatsFrom;
+    if (length === undefined) return;
     this.#transaction.forgetCollections();
     this.#overlay.truncate(this.list[length]!.start);
     this.list.length = length;
@@ -140,6 +148,8 @@ export class Runs {
     const { request, remembered, refusal, seed } = pending;
     const transaction = this.#transaction;
     const start = this.mutations.length;
+    const index = this.list.length;
+    const repeatsFrom = this.#firstInDoubt?.index ?? index;
     const misses = new Misses(guessesMax);
     const steps = { count: 0, isStrict: false, end: start };
     const stepEnded = (isDivisible: boolean): void => this.#addStep(steps, isDivisible);
@@ -150,9 +160,11 @@ export class Runs {
       reports: [],
       waits: [],
       isInDoubt: () =>
-        !this.#keys.confirms(misses) || this.list.some((run) => !this.#keys.confirms(run.misses)),
+        this.isProvisional ||
+        !this.#keys.confirms(misses) ||
+        this.list.some((run) => !this.#keys.confirms(run.misses)),
       undoLater: (undo: () => boolean) => {
-        this.#firstInDoubt ??= { undo, misses };
+        this.#firstInDoubt ??= { undo, index, misses };
       },
       stepEnded,
     };
@@ -177,7 +189,17 @@ export class Runs {
     for (const { kind, shard, keyspace } of transaction.mutations())
       if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
     const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
-    this.list.push({ pending, response, trial, misses, start, share, steps, latestWallMs: clock.latestMs });
+    this.list.push({
+      pending,
+      response,
+      trial,
+      misses,
+      start,
+      repeatsFrom,
+      share,
+      steps,
+      latestWallMs: clock.latestMs,
+    });
     return true;
   }
 
@@ -186,8 +208,22 @@ export class Runs {
    * called before other requests can run. Until then, later runs see these variables, and so reveal the keys that they will really use.
    */
   undoVariables(): void {
-    if (this.#firstInDoubt?.undo()) this.#firstInDoubt.misses.reject();
+    if (this.#firstInDoubt?.undo()) {
+      if (this.isProvisional) this.#hasUndoneChanges = true;
+      else this.#firstInDoubt.misses.reject();
+    }
     this.#firstInDoubt = undefined;
+  }
+
+  /** Makes the only run final, and repeats it if it has changed variables. `undefined`: it now needs other keys. */
+  confirm(): Run | undefined {
+    const [provisional] = this.list;
+    this.isProvisional = false;
+    if (provisional === undefined || !this.#hasUndoneChanges) return provisional;
+    this.truncate(0);
+    this.add(provisional.pending, 0);
+    this.undoVariables();
+    return this.list.find(({ misses }) => this.#keys.confirms(misses));
   }
 
   #clockOf(pending: PendingRequest): ReplayedClock {

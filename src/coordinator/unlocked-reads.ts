@@ -91,13 +91,14 @@ export class UnlockedReads {
     pending.delays = 0;
     const view = new UnlockedView();
     const batch = new Batch(this.#context, view, [pending]);
+    batch.runs.isProvisional = true;
     await batch.prepare();
-    const run = batch.runs.list[0];
-    if (run === undefined || this.#isStopped) return false;
+    if (batch.runs.list.length === 0 || this.#isStopped) return false;
     const checks = [...view.checks];
     const checked = new FetchedKeys(shardRange(0, deps.shards()), keptPages);
     await new Fetcher(deps, view, checked, deps.timings.waitMs).fetch(checks);
-    if (!checks.every((need) => checked.has(need))) return false;
+    const run = checks.every((need) => checked.has(need)) ? batch.runs.confirm() : undefined;
+    if (run === undefined) return false;
     stats.steps += run.steps.count;
     for (const report of run.trial.reports) report();
     pending.sink.reply(pending.requestId, run.response);

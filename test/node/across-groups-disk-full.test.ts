@@ -89,6 +89,32 @@ test("a read that a full participant cannot lock sees one moment, although its k
   expect(await client.call("EVAL_RO", both, "1", A, B)).toBe("$6\r\nnewnew");
 });
 
+test("a read on a full disk that runs again leaves no trace in the variables of a function", async () => {
+  using client = await start();
+  const body = "n = n + 1 seen = seen or redis.call('get', keys[1]) return n .. seen";
+  const library = `#!lua name=library\nlocal n, seen = 0
+    redis.register_function('load', function() end)
+    redis.register_function{function_name='f', flags={'no-writes'}, callback=function(keys) ${body} end}`;
+  await client.pipeline([
+    ["FUNCTION", "LOAD", library],
+    ["FCALL", "load", "1", A],
+    ["SET", B, "old"],
+  ]);
+  using writer = await RespClient.connect(nodes[0]!.port);
+  using runs = spyOn(Runs.prototype, "add");
+  let isChanged = false;
+  intercept(async ({ kind, shard }) => {
+    if (shard !== 1) return undefined;
+    if (kind !== "readKeys") return "full";
+    if (isChanged || runs.mock.calls.length === 0) return undefined;
+    isChanged = true;
+    await writer.call("SET", B, "new");
+    return undefined;
+  });
+  expect(await client.call("FCALL_RO", "f", "2", B, A)).toBe("$4\r\n1new");
+  expect(await client.call("FCALL_RO", "f", "1", A)).toBe("$4\r\n2new");
+});
+
 test("a read on a full disk does not see a part of an unfinished transaction", async () => {
   using client = await start();
   await client.pipeline([

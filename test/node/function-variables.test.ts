@@ -81,3 +81,19 @@ test("calls in one batch find the keys that they name after a variable together"
   expect(new Set(ids)).toEqual(new Set(clients.map((_, i) => `:${i + 1}`)));
   expect(runs.mock.calls.length).toBeLessThanOrEqual(3 * clients.length);
 });
+
+test("a call keeps its change if a later call of its batch reverts it and is discarded", async () => {
+  await load(
+    "local queue = {}",
+    "get() if args[2] then queue[1] = args[2] return 'pushed' end return table.remove(queue) or 'empty'",
+  );
+  using other = await RespClient.connect(nodes[0]!.port);
+  using _clock = spyOn(clock, "nowMs").mockReturnValue(clock.nowMs());
+  const [, , , D] = keyPerShard(4);
+  await client.call("SET", D!, "exists");
+  const [, popped] = await Promise.all([
+    client.call("FCALL", "f", "2", A, B, C, "job"),
+    other.call("FCALL", "f", "2", A, B, D!),
+  ]);
+  expect([popped, await client.call(...call(A))].sort()).toEqual(["$3\r\njob", "$5\r\nempty"]);
+});
