@@ -20,26 +20,12 @@ const FAILURE_LENGTH_MAX = 2000;
 const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
 
 /**
- * Tests that tolerate delays. Each group runs in its own process with lower priority, while the other tests wait for real clusters. A file
- * belongs to the first group that matches it. The four processes should take about equally long.
+ * Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. The
+ * three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
-  {
-    niceness: 10,
-    files:
-      /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
-  },
-  {
-    niceness: 10,
-    files:
-      /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
-  },
-  // These use real clusters too, and so must not starve.
-  {
-    niceness: 3,
-    files:
-      /^\.\/test\/(backup|compatibility|console|package|e2e\/(cli|course|demo|import|job-queue|point-in-time|prometheus|redis-(follow|migration|versions)))/,
-  },
+  /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
+  /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
 ];
 
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
@@ -113,18 +99,18 @@ function runSuite(isSelected: (file: string) => boolean): readonly Promise<Part>
   const files = [...new Bun.Glob("./{bench,protocol,scripts,src,test}/**/*.test.ts").scanSync(ROOT)]
     .filter(isSelected)
     .sort();
-  const groups = Map.groupBy(files, (file) => BACKGROUND_GROUPS.find((group) => group.files.test(file)));
-  return [...groups].map(([group, selection]) => runPart(selection, group?.niceness));
+  const groups = Map.groupBy(files, (file) => BACKGROUND_GROUPS.find((group) => group.test(file)));
+  return [...groups].map(([group, selection]) => runPart(selection, group === undefined ? "normal" : "low"));
 }
 
 /** Low priority tests print their output after the others. */
-async function runPart(selection: readonly string[], niceness = 0): Promise<Part> {
+async function runPart(selection: readonly string[], priority: "normal" | "low" = "normal"): Promise<Part> {
   const partDirectory = mkdtempSync(join(directory, "part-"));
   const report = join(partDirectory, "report.xml");
   const [before, timeoutMs] =
-    niceness === 0 ? [[], TEST_MS_MAX] : [["nice", "-n", String(niceness)], LOW_PRIORITY_MS_MAX];
+    priority === "normal" ? [[], TEST_MS_MAX] : [["nice", "-n", "10"], LOW_PRIORITY_MS_MAX];
   const kept = join(partDirectory, "output");
-  const output = niceness === 0 ? "inherit" : openSync(kept, "w");
+  const output = priority === "normal" ? "inherit" : openSync(kept, "w");
   const child = Bun.spawn(
     [
       ...before,
@@ -141,7 +127,7 @@ async function runPart(selection: readonly string[], niceness = 0): Promise<Part
   return {
     exitCode,
     counts: readCounts(report),
-    output: niceness === 0 ? "" : readFileSync(kept, "utf8"),
+    output: priority === "normal" ? "" : readFileSync(kept, "utf8"),
   };
 }
 
