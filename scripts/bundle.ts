@@ -19,6 +19,26 @@ export async function bundled(
   return outputs[0]!.text();
 }
 
+/** Compiles the entry file `entry` to an executable, for this machine's system unless `target` names another. */
+export async function compile(entry: string, outfile: string, target?: string): Promise<void> {
+  await Bun.build({
+    entrypoints: [join(ROOT, entry)],
+    target: "bun",
+    format: "esm",
+    // Bytecode cuts the start to a quarter. No test can run it on another system, so those get the source.
+    bytecode: target === undefined,
+    minify: { whitespace: true, syntax: true },
+    define: { ...(await workerDefinition()), ...(await consoleDefinition()) },
+    compile: {
+      outfile,
+      // Files in the working directory must not make the executable run code.
+      autoloadBunfig: false,
+      autoloadDotenv: false,
+      ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget }),
+    },
+  });
+}
+
 /** The program of the engine's background thread, as `src/env/bun-background.ts` expects it. */
 export async function workerDefinition(): Promise<Record<string, string>> {
   return { WORKER_SOURCE: JSON.stringify(await bundled("src/bin/background-worker.ts", "bun")) };
