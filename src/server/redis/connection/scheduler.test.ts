@@ -131,7 +131,9 @@ describe.each([THIS_PROGRAM, LEVEL_3, LEVEL_2])("at feature level $featureLevel"
         "WATCH a; INCR ?; MULTI; GET a; EXEC",
       ],
       ...(program === THIS_PROGRAM ? ACROSS_GROUPS : []),
-      ...["RENAME ? ?", "DBSIZE", "SELECT 1; INCR ?; GET ?; SELECT 0", "READONLY; INCR ?; GET ?; READWRITE"],
+      ...["RENAME ? ?", "DBSIZE", "SELECT 1; INCR ?; GET ?; SELECT 0"],
+      // A stale read may miss an earlier write across groups, so it reads the key that was just written.
+      ...["READONLY; INCR a; GET a; READWRITE", "READONLY; INCR b; GET b; READWRITE"],
     ];
     const commands = Array.from({ length: 300 }, () =>
       parse(pick(templates).replaceAll("?", () => pick(["a", "{a}z", "b", "c"]))),
