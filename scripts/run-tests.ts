@@ -11,6 +11,8 @@ import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { missingPrerequisites } from "../test/support/prerequisites.ts";
+import { PROGRAMS } from "../test/support/programs.ts";
+import { compile } from "./bundle.ts";
 
 /** The default timeout of a test. Bun's own is 5 s, which is too short for real processes on a busy machine. */
 const TEST_MS_MAX = 20_000;
@@ -68,6 +70,7 @@ if (!maySkip && missing.length > 0) {
 }
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-tests-"));
+for (const name of PROGRAMS) await compile(`src/bin/${name}.ts`, join(directory, name));
 const asked = process.argv.slice(2);
 const suite = SUITES.get(asked.join());
 const parts = suite === undefined ? [runPart(asked)] : runSuite(suite);
@@ -121,7 +124,11 @@ async function runPart(selection: readonly string[], priority: "normal" | "low" 
       `--reporter-outfile=${report}`,
       ...selection,
     ],
-    { cwd: ROOT, env: ENVIRONMENT, stdio: ["ignore", output, output] },
+    {
+      cwd: ROOT,
+      env: { ...ENVIRONMENT, FLOTILLA_TEST_PROGRAMS: directory },
+      stdio: ["ignore", output, output],
+    },
   );
   const exitCode = await child.exited;
   return {

@@ -1,7 +1,7 @@
-import { fileURLToPath } from "node:url";
+import { commandOf, sourceOf } from "./programs.ts";
 
 /** The entry file of the command line tool. */
-export const CLI = fileURLToPath(new URL("../../src/bin/cli.ts", import.meta.url));
+export const CLI = sourceOf("cli");
 
 export interface Ran {
   readonly code: number;
@@ -11,7 +11,7 @@ export interface Ran {
 
 /** Runs a command like a shell. It may use any node at `addresses`. */
 export async function cli(addresses: readonly string[], ...args: string[]): Promise<Ran> {
-  const child = Bun.spawn([process.execPath, CLI, "--addr", addresses.join(","), ...args], {
+  const child = Bun.spawn([...commandOf("cli"), "--addr", addresses.join(","), ...args], {
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",

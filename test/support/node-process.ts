@@ -1,10 +1,9 @@
 import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import type { Subprocess } from "bun";
 import { assert } from "../../src/lib/assert.ts";
 import { within } from "./eventually.ts";
+import { commandOf, sourceOf } from "./programs.ts";
 
-const MAIN = fileURLToPath(new URL("../../src/bin/node.ts", import.meta.url));
 /** Longest time until a node serves, and until it is gone after SIGTERM. Both leave room for a busy machine. */
 const START_MS_MAX = 20_000;
 const STOP_MS_MAX = 20_000;
@@ -21,8 +20,8 @@ export interface Exit {
 }
 
 /**
- * A node as a real process. It runs `src/bin/node.ts` with this Bun and without a wrapper, so that signals reach the
- * node itself. It stops when this process ends for any reason.
+ * A node as a real process. No other process stands in between, so signals reach the node itself.
+ * It stops when this process ends for any reason.
  */
 export class NodeProcess {
   readonly id: string;
@@ -85,12 +84,15 @@ export class NodeProcess {
     return this.#output;
   }
 
-  /** Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`: the entry point. */
-  async start(main = MAIN): Promise<void> {
+  /** Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`: another entry point. */
+  async start(main?: string): Promise<void> {
     assert(!this.isRunning, `${this.id} is not running yet`);
     this.#startedAtMs = performance.now();
     this.#note(`--- ${this.id} starts`);
-    const child = Bun.spawn([...this.#wrapper, process.execPath, main, ...this.#arguments], {
+    // A wrapper may pass options to Bun.
+    const isUsual = main === undefined && this.#wrapper.length === 0;
+    const program = isUsual ? commandOf("node") : [process.execPath, main ?? sourceOf("node")];
+    const child = Bun.spawn([...this.#wrapper, ...program, ...this.#arguments], {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",
