@@ -328,7 +328,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/node/across-groups-strain.slow.test.ts": {
     "lone-voter-ignores-locks": "a group with one voter answers no GET",
   },
-  "test/node/restore-state.test.ts": {
+  "test/node/restore-state.slow.test.ts": {
     "restore-uses-collection-ids-again":
       "revisions continue above the time in microseconds, and above those of",
   },
