@@ -1,6 +1,6 @@
 /** A cluster with users and without TLS: its nodes prove their identity with a secret. */
 import { expect, test } from "bun:test";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
@@ -57,9 +57,11 @@ test("nodes join a cluster with users only with a token, and each client authent
       const login = { addresses, user: "admin", password: "pw1" };
       expect(await (await cluster.connect(login)).getText("key")).toBe("value");
     }
-    const audits = ["n1", "n2"].map((id) =>
-      readFileSync(join(cluster.node(id).dataDirectory, "audit.log"), "utf8"),
-    );
+    // A node creates the file with its first event, and one node may have received every request.
+    const audits = ["n1", "n2"]
+      .map((id) => join(cluster.node(id).dataDirectory, "audit.log"))
+      .filter((path) => existsSync(path))
+      .map((path) => readFileSync(path, "utf8"));
     expect(audits.join("")).toContain('"event":"changeUser"');
     expect(audits.join("")).toContain('"event":"createToken"');
     expect(audits.join("")).not.toMatch(new RegExp(`pw1|${token}`));
