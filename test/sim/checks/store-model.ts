@@ -7,6 +7,7 @@ import {
   type Splice,
 } from "../../../protocol/log/mutations.ts";
 import { usageOf } from "../../../src/data/collection-header.ts";
+import { fieldExpiryOf } from "../../../src/data/field-expiry.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { decodeMeta } from "../../../src/shard/group-meta.ts";
@@ -92,8 +93,15 @@ export class StoreModel {
     else if (mutation.kind === "delete") this.#keys.delete(nameOf(mutation, key));
   }
 
+  /** The names of the hashes that have a field with a deadline of at most `timeMs`. */
+  hashesWithDueFields(timeMs: number): readonly string[] {
+    const isDue = ({ isCollection, value }: ModelKey): boolean =>
+      (fieldExpiryOf({ isCollection, value: Buffer.from(value, "latin1") })?.first ?? Infinity) <= timeMs;
+    return [...this.#keys].filter(([, key]) => isDue(key)).map(([name]) => name);
+  }
+
   /** By name: everything about the selected keys but their revisions, with the pages of collections. */
-  contents(selects: (key: ModelKey) => boolean): ReadonlyMap<string, string> {
+  contents(selects: (key: ModelKey) => boolean): Map<string, string> {
     const contents = new Map<string, string>();
     for (const [name, key] of this.#keys) {
       if (!selects(key)) continue;

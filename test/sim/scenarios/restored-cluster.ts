@@ -111,8 +111,13 @@ export class RestoredCluster implements Disposable {
     const nowMs = this.#options.clock.wallMs();
     const counts = ({ keyspace, deadline }: ModelKey): boolean =>
       keyspaces.includes(keyspace) && (deadline === 0 || deadline > nowMs + POLL_MS);
-    const problem =
-      unbalancedAccounts(restored.keys) ?? differenceOf(restored.contents(counts), original.contents(counts));
+    const [found, wanted] = [restored.contents(counts), original.contents(counts)];
+    // The restored cluster removes expired fields, which the model does not.
+    for (const name of original.hashesWithDueFields(nowMs + POLL_MS)) {
+      found.delete(name);
+      wanted.delete(name);
+    }
+    const problem = unbalancedAccounts(restored.keys) ?? differenceOf(found, wanted);
     if (problem !== undefined) throw new Error(`in the restored cluster, ${problem}`);
 
     await this.#use((client) => client.command(["HSET", NEW_COLLECTION, "field", "x".repeat(4096)]));
