@@ -3,7 +3,6 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DemoNode, DemoState } from "../../src/demo/demo-state.ts";
-import { isFree } from "../../src/demo/free-ports.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CommandProcess } from "./command-process.ts";
 import { eventually } from "./eventually.ts";
@@ -11,9 +10,9 @@ import { freePorts } from "./free-port.ts";
 
 const WAIT_MS = 20_000;
 
-/** The command line of a demo whose ports are free now. Its HTTP ports stay below those of outgoing connections. */
+/** The command line of a demo whose ports are free now. */
 export function demoCommand(...flags: string[]): string[] {
-  const port = freePorts(40).find((first) => first < 22_000 && isFree(first + 1) && isFree(first + 2));
+  const port = freePorts(20).find((first, i, ports) => ports[i + 2] === first + 2);
   return [process.execPath, join(ROOT, "src/bin/flotilla.ts"), "demo", "--port", String(port), ...flags];
 }
 

@@ -1,28 +1,50 @@
-/** Below the ports that systems use for outgoing connections, so that none of them takes one by chance. */
+import type { TCPSocketListener } from "bun";
+
+/** A demo adds 10,000 for its HTTP ports, and even those stay below the ports that systems use for outgoing connections. */
 const PORT_LOW = 12_000;
-const PORT_HIGH = 32_000;
+const BLOCK_PORTS = 200;
+const BLOCKS = 50;
+/** The released nodes remember ports of this block, which `test/compatibility/map-ports.ts` redirects. */
+const RELEASED_BLOCK = 17_400;
+
+/** A process owns a block while it listens on the first port. It keeps its previous block too, whose ports a test may still use. */
+const claims: TCPSocketListener[] = [];
+/** Not seeded, so that a new process rarely gets the ports of one that has just ended. */
+let nextPort = PORT_LOW + BLOCK_PORTS * Math.floor(Math.random() * BLOCKS);
 
 /**
- * Returns `count` different ports that are free now. The members of a static cluster must know each other's ports
- * before they start, so they can't use port 0. Another process may still take a port, and then the start must be
- * retried.
+ * Returns `count` ports that are free now, and that no other test process gets. The members of a static cluster must know each other's
+ * ports before they start, so they cannot use port 0.
  */
 export function freePorts(count: number): number[] {
-  const ports = new Set<number>();
-  for (let attempts = 0; ports.size < count; attempts++) {
-    if (attempts > 1000) throw new Error(`found ${ports.size} free ports of ${count} in 1000 attempts`);
-    // Not seeded on purpose: two test runs at the same time must not choose the same ports.
-    const port = PORT_LOW + Math.floor(Math.random() * (PORT_HIGH - PORT_LOW));
-    if (isFree(port)) ports.add(port);
+  const ports: number[] = [];
+  while (ports.length < count) {
+    if (nextPort % BLOCK_PORTS === 0) claimBlock();
+    const port = nextPort++;
+    const listener = tryListen(port);
+    listener?.stop(true);
+    if (listener !== undefined) ports.push(port);
   }
-  return [...ports];
+  return ports;
 }
 
-function isFree(port: number): boolean {
+function claimBlock(): void {
+  for (let attempt = 0; attempt < BLOCKS; attempt++, nextPort += BLOCK_PORTS) {
+    if (nextPort === PORT_LOW + BLOCKS * BLOCK_PORTS) nextPort = PORT_LOW;
+    const claim = nextPort === RELEASED_BLOCK ? undefined : tryListen(nextPort);
+    if (claim === undefined) continue;
+    claim.unref();
+    if (claims.push(claim) > 2) claims.shift()!.stop(true);
+    nextPort++;
+    return;
+  }
+  throw new Error(`other processes hold all ${BLOCKS} blocks of test ports`);
+}
+
+function tryListen(port: number): TCPSocketListener | undefined {
   try {
-    Bun.listen({ hostname: "127.0.0.1", port, exclusive: true, socket: { data() {} } }).stop(true);
-    return true;
+    return Bun.listen({ hostname: "127.0.0.1", port, exclusive: true, socket: { data() {} } });
   } catch {
-    return false;
+    return undefined;
   }
 }
