@@ -177,6 +177,7 @@ export class Services {
       peers: this.peers,
       info,
       redirect: config.redirect ?? "forward",
+      resetFunctionVariables: config.resetFunctionVariables,
       sentinel: {
         names: config.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
         isUp: this.peerEvents.isUp,

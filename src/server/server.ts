@@ -78,6 +78,7 @@ export interface ServerParts {
   readonly limits: ServerLimits;
   /** How Redis commands reach the node that leads their keys; `forward` without it. */
   readonly redirect?: RedirectMode;
+  readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
   /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
   readonly requiresTls?: () => boolean;

@@ -44,6 +44,8 @@ export interface NodeConfig {
   readonly sentinelNames?: readonly string[] | undefined;
   /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
   readonly reportStandalone?: boolean | undefined;
+  /** A discarded function call resets the variables of its library if the node cannot restore them. */
+  readonly resetFunctionVariables?: boolean | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */

@@ -146,6 +146,13 @@ export const NODE_SETTINGS = {
     isSwitch: true,
     parse: (text) => text === "true",
   }),
+  resetFunctionVariables: setting<boolean>({
+    placeholder: "",
+    help: "when a function call must run again, reset the variables of its library if they cannot be restored",
+    default: false,
+    isSwitch: true,
+    parse: (text) => text === "true",
+  }),
   moveMibPerSecond: setting<number>({
     placeholder: "number",
     help: "bandwidth limit of the whole cluster for moving replicas to other nodes, and of each node for sending them",

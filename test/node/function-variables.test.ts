@@ -1,5 +1,5 @@
 /** A call of a function that is discarded and repeated leaves no trace in the variables of its library. */
-import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { Runs } from "../../src/coordinator/runs.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { keyPerShard } from "../support/server/groups.ts";
@@ -8,6 +8,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 
 /** One key for each group. `B` exists and `C` does not. */
 const [A, B, C] = keyPerShard(4) as [string, string, string];
+const REMEMBER = "t.x = t.x or get() or 'unset' return t.x";
 const clock = systemClock();
 let nodes: MemoryNode[];
 let client: RespClient;
@@ -23,13 +24,13 @@ afterAll(async () => {
 });
 
 /** Loads a function `f`, in which `get()` reads an undeclared key. */
-async function load(variables: string, body: string): Promise<void> {
+async function load(variables: string, body: string, on = client): Promise<void> {
   const code = `#!lua name=library\n${variables}
     redis.register_function('f', function(keys, args)
       local function get() return redis.call('get', args[1]) end
       ${body}
     end)`;
-  expect(await client.call("FUNCTION", "LOAD", "REPLACE", code)).toEndWith("library");
+  expect(await on.call("FUNCTION", "LOAD", "REPLACE", code)).toEndWith("library");
 }
 
 const call = (key: string): string[] => ["FCALL", "f", "1", A, key];
@@ -38,21 +39,46 @@ test.each([
   ["an upvalue", "local limit", "limit = limit or get() or 'unset' return limit"],
   ["a table", "local t = {{}}", "t[1].limit = t[1].limit or get() or 'unset' return t[1].limit"],
   ["a metatable", "local t = {}", "return t.x or setmetatable(t, {__index = {x = get() or 'unset'}}).x"],
-  [
-    "a coroutine",
-    "local co",
-    `co = co or coroutine.wrap(function(x) while true do coroutine.yield(x) end end)
-     if args[1] ~= keys[1] then return co(get() or 'unset') end`,
-  ],
-  [
-    "a large table",
-    "local t = {} for i = 1, 30000 do t[i] = i end",
-    "t.x = t.x or get() or 'unset' return t.x",
-  ],
-])("%s never keeps a guess about a key of another group", async (name, variables, body) => {
+  ["a table of 10,000 entries", "local t = {} for i = 1, 1e4 do t[i] = i end", REMEMBER],
+])("%s never keeps a guess about a key of another group", async (_name, variables, body) => {
   await load(variables, body);
-  if (name === "a coroutine") await client.call(...call(A));
   for (let i = 0; i < 2; i++) expect(await client.call(...call(B))).toBe("$1\r\n7");
+  // With declared keys of two groups, the first run is at the coordinator.
+  await load(`${variables} -- a new library`, body);
+  expect(await client.call("FCALL", "f", "2", A, C, B)).toBe("$1\r\n7");
+});
+
+describe.each([
+  ["300 entries", "for i = 1, 300 do t[i] = i end"],
+  ["30,000 entries", "for i = 1, 30000 do t[i] = i end"],
+  ["a coroutine", "t[1] = coroutine.wrap(function() end)"],
+  ["an iterator", "t[1] = ('a'):gmatch('a')"],
+])("a library that holds %s", (_name, fill) => {
+  const fills = `if args[1] == keys[1] then ${fill} return #t end`;
+
+  test("keeps them when a call is discarded", async () => {
+    await load("local t = {}", `${fills} get() return #t`);
+    const length = await client.call(...call(A));
+    expect(length).toMatch(/^:[1-9]/);
+    for (const key of [B, C, B]) expect(await client.call(...call(key))).toBe(length);
+    expect(await client.call("FCALL", "f", "2", A, C, B)).toBe(length);
+  });
+
+  test("is restored as a whole or not at all", async () => {
+    await load("local n, t = 0, {}", `${fills} n = n + 1 t.n = (t.n or 0) + 1 get() return n - t.n`);
+    await client.call(...call(A));
+    for (const key of [B, C, B]) expect(await client.call(...call(key))).toBe(":0");
+  });
+
+  test("keeps no guess with --reset-function-variables", async () => {
+    const [own] = await startMemoryNodes(1, { shards: 4, groups: 4, resetFunctionVariables: true });
+    await using _stop = { [Symbol.asyncDispose]: () => own!.node.stop() };
+    using other = await RespClient.connect(own!.port);
+    await other.call("SET", B, "7");
+    await load("local t = {}", `${fills} ${REMEMBER}`, other);
+    await other.call(...call(A));
+    expect(await other.call("FCALL", "f", "2", A, C, B)).toBe("$1\r\n7");
+  });
 });
 
 test("a counter counts each call once", async () => {
@@ -65,9 +91,10 @@ test("a counter counts each call once", async () => {
   expect(await client.pipeline(keys.map(call))).toEqual(keys.map((_, i) => `:${i + 12}`));
 });
 
-test("a library with a large state is not reset by every call", async () => {
+test("a library with 5,000 entries counts each call once after its first discarded call", async () => {
   await load("local n, t = 0, {} for i = 1, 5000 do t[i] = i end", "n = n + 1 get() return t[n]");
-  for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${i}`);
+  const first = Number((await client.call(...call(B))).slice(1));
+  for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${first + i}`);
 });
 
 test("calls in one batch find the keys that they name after a variable together", async () => {

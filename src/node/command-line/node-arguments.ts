@@ -150,6 +150,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     redirect: settings.getOrDefault("redirect"),
     sentinelNames: settings.get("sentinelNames"),
     reportStandalone: settings.get("reportStandalone"),
+    resetFunctionVariables: settings.get("resetFunctionVariables"),
     ...securityOf(settings, known?.security),
     logLevel: settings.getOrDefault("logLevel"),
     logFormat: settings.get("logFormat"),

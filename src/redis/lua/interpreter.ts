@@ -20,7 +20,7 @@ import { PRELUDE } from "./prelude.ts";
 import { REDIS_LIBRARY } from "./redis-library.ts";
 import { type CompiledFunction, readFunctions } from "./registered-functions.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
-import { SavedVariables } from "./saved-variables.ts";
+import { type DiscardRisk, SavedVariables } from "./saved-variables.ts";
 import type { Script } from "./script.ts";
 import type { ScriptLimits } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
@@ -37,8 +37,8 @@ export interface ScriptRun {
   readonly argv: readonly Uint8Array[];
   /** The command is EVAL_RO, EVALSHA_RO or FCALL_RO. */
   readonly isRead: boolean;
-  /** The call may be discarded, so `endTentativeCalls` must follow. */
-  readonly isTentative?: boolean;
+  /** Set if the call is tentative. It may be discarded, so `endTentativeCalls` must follow. */
+  readonly discardRisk?: DiscardRisk | undefined;
 }
 
 interface CompiledScript {
@@ -113,7 +113,8 @@ export class LuaInterpreter {
 
   /** Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether it has undone anything. */
   endTentativeCalls(undoes: boolean): boolean {
-    return this.hasTentativeCalls && this.#saved.end(undoes, (sha) => this.#unload(sha));
+    if (!this.hasTentativeCalls) return false;
+    return this.#saved.end(undoes, this.#limits.resetsVariables ? (sha) => this.#unload(sha) : undefined);
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
@@ -160,7 +161,8 @@ export class LuaInterpreter {
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
-    if (registered !== undefined && run.isTentative) this.#saved.save(run.script.sha, reference);
+    if (registered !== undefined && run.discardRisk !== undefined)
+      this.#saved.save(run.script.sha, reference, run.discardRisk);
     this.#setArguments(registered === undefined ? run : undefined);
     module.lua_rawgeti(state, REGISTRY, this.#run);
     module.lua_rawgeti(state, REGISTRY, reference);

@@ -1,9 +1,12 @@
 import { REGISTRY } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
 
-/** Most calls are never discarded, so only a small state is worth copying before each of them. */
+/** How likely a call is to be discarded. */
+export type DiscardRisk = "low" | "high";
+
+/** Only a small state is worth copying before a call with a low risk. */
 const VALUES_MAX = 500;
-/** After a discarded call, so many calls of its library copy a larger state. */
+/** After a discarded call, so many calls of its library count as having a high risk. */
 const WARY_CALLS = 1000;
 const WARY_VALUES_MAX = 40_000;
 
@@ -14,8 +17,8 @@ export class SavedVariables {
   readonly #end: number;
   /** By the hash of each library that was called: whether its copy is complete. */
   readonly #called = new Map<string, boolean>();
-  /** The functions whose variables could not be copied. A new attempt is made only after a discarded call. */
-  readonly #uncopied = new Set<number>();
+  /** By function: the limit at which a copy has failed. That attempt is repeated only after a discarded call. */
+  readonly #failedAt = new Map<number, number>();
   readonly #waryCallsLeft = new Map<string, number>();
 
   /** Pops the prelude's `endSaving` and `saveVariables`. */
@@ -30,32 +33,38 @@ export class SavedVariables {
   }
 
   /** Precedes a call of the function with this index in the registry. */
-  save(library: string, reference: number): void {
-    if (this.#uncopied.has(reference)) this.#called.set(library, false);
+  save(library: string, reference: number, risk: DiscardRisk): void {
     if (this.#called.get(library) === false) return;
     const stack = this.#stack;
     const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
     if (callsLeft > 0) this.#waryCallsLeft.set(library, callsLeft - 1);
+    const valuesMax = risk === "high" || callsLeft > 0 ? WARY_VALUES_MAX : VALUES_MAX;
+    const isHopeless = valuesMax <= (this.#failedAt.get(reference) ?? 0);
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#save);
+    stack.pushLatin1(library);
     stack.module.lua_rawgeti(stack.state, REGISTRY, reference);
-    stack.pushNumber(callsLeft > 0 ? WARY_VALUES_MAX : VALUES_MAX);
-    const isComplete = this.#call(2);
+    stack.pushNumber(isHopeless ? 0 : valuesMax);
+    const isComplete = this.#call(3);
     this.#called.set(library, isComplete);
-    if (!isComplete) this.#uncopied.add(reference);
+    if (!isComplete && !isHopeless) this.#failedAt.set(reference, valuesMax);
   }
 
-  /** Drops the copies. With `restores`, it first undoes the calls, and unloads the libraries for which it cannot. Returns whether that changed anything. */
-  end(restores: boolean, unload: (library: string) => void): boolean {
+  /**
+   * Drops the copies. With `restores`, it first undoes the calls, and returns whether that changed anything. A library without a copy keeps
+   * its variables, unless `reset` is given.
+   */
+  end(restores: boolean, reset: ((library: string) => void) | undefined): boolean {
     const stack = this.#stack;
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#end);
     stack.pushBoolean(restores);
     let hasChanged = this.#call(1);
     for (const [library, isComplete] of restores ? this.#called : []) {
       this.#waryCallsLeft.set(library, WARY_CALLS);
-      if (!isComplete) unload(library);
-      hasChanged ||= !isComplete;
+      if (isComplete) continue;
+      this.#failedAt.clear();
+      reset?.(library);
+      hasChanged ||= reset !== undefined;
     }
-    if (hasChanged) this.#uncopied.clear();
     this.#called.clear();
     return hasChanged;
   }

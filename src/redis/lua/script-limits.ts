@@ -6,6 +6,8 @@ export interface ScriptLimits {
   readonly bytesMax: number;
   /** The maximum number of compiled scripts that are kept. */
   readonly scriptsMax: number;
+  /** Whether a discarded call resets a library whose variables are beyond the limits of `SavedVariables`. */
+  readonly resetsVariables?: boolean;
 }
 
 export const SCRIPT_LIMITS: ScriptLimits = { bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };

@@ -1,12 +1,14 @@
 /**
  * The part of the prelude that undoes what function calls have done to the variables of their libraries.
  *
- * `saveVariables(callback, valuesMax)` copies the upvalues and tables that a function can reach, unless they are saved already. It returns
- * false if they hold more than `valuesMax` values, or a value with hidden state, such as a coroutine. `endSaving(restores)` drops the copies.
- * With `restores`, it first writes them back, and returns whether anything had changed.
+ * `saveVariables(library, callback, valuesMax)` copies the upvalues and tables that a function can reach, unless they are saved already. It
+ * returns false if they hold more than `valuesMax` values, or a value with hidden state, such as a coroutine. It then drops all copies of
+ * the library, because restoring a part could leave variables that contradict each other.
+ *
+ * `endSaving(restores)` drops the copies. With `restores`, it first writes them back, and returns whether anything had changed.
  */
 export const VARIABLES_PRELUDE = `
-local saved, isSaved = {}, {}
+local savedByLibrary, isSaved, saved = {}, {}, nil
 local CAN_CHANGE = {table = true, ['function'] = true, thread = true}
 
 local function reach(object)
@@ -15,7 +17,7 @@ local function reach(object)
   saved[#saved + 1] = {object = object, copy = false, metatable = false, upvalues = false}
 end
 
-local function saveVariables(callback, valuesMax)
+local function copyReachable(callback, valuesMax)
   local position, values = #saved, 0
   reach(callback)
   while position < #saved do
@@ -52,6 +54,13 @@ local function saveVariables(callback, valuesMax)
   return true
 end
 
+local function saveVariables(library, callback, valuesMax)
+  saved = savedByLibrary[library] or {}
+  local isComplete = copyReachable(callback, valuesMax)
+  savedByLibrary[library], saved = isComplete and saved or nil, nil
+  return isComplete
+end
+
 local function restore(entry)
   local object, copy, hasChanged = entry.object, entry.copy, false
   if entry.upvalues then
@@ -73,11 +82,13 @@ end
 
 local function endSaving(restores)
   local hasChanged = false
-  -- Functions may share an upvalue, so the oldest copy must be written last.
-  for position = restores and #saved or 0, 1, -1 do
-    if saved[position].copy and restore(saved[position]) then hasChanged = true end
+  for _, entries in next, savedByLibrary do
+    -- Functions may share an upvalue, so the oldest copy must be written last.
+    for position = restores and #entries or 0, 1, -1 do
+      if restore(entries[position]) then hasChanged = true end
+    end
   end
-  saved, isSaved = {}, {}
+  savedByLibrary, isSaved = {}, {}
   return hasChanged
 end
 `;

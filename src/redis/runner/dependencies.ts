@@ -7,6 +7,7 @@ import type { Permissions } from "../../security/permissions.ts";
 import type { MissingPermission } from "../admission.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Command, commandIn } from "../command.ts";
+import type { ScriptLimits } from "../lua/script-limits.ts";
 import type { ScanCursors } from "../scan/scan-cursors.ts";
 import type { WaitersDependencies } from "./waiters.ts";
 
@@ -19,6 +20,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly random: Random;
   readonly features: Features;
   readonly cursors: ScanCursors;
+  readonly scriptLimits: ScriptLimits;
   readonly replyBytesMax: number;
   /** The memory that paused reads may hold together. */
   readonly pausedBytesMax: number;

@@ -22,6 +22,7 @@ import { NO_KEY } from "../key-specs.ts";
 import type { ScriptCaller } from "../lua/command-library.ts";
 import type { ScriptRun } from "../lua/interpreter.ts";
 import type { LuaHost } from "../lua/lua-host.ts";
+import type { DiscardRisk } from "../lua/saved-variables.ts";
 import type { Script } from "../lua/script.ts";
 import { type Reply, writeItems } from "../reply.ts";
 import { writeResponse } from "../reply-shapes.ts";
@@ -60,8 +61,8 @@ export class Execution implements Environment, ScriptCaller {
   /** Whether no command since the savepoint could write or publish. */
   isRead = true;
   mayBlock = false;
-  /** Whether the runner or the coordinator may discard the current step and run it again. */
-  isTentative = false;
+  /** Set if the runner or the coordinator may discard the current step and run it again. */
+  discardRisk: DiscardRisk | undefined;
   /** What the last command waits for. */
   wait: Wait | undefined;
   /**
@@ -210,7 +211,7 @@ export class Execution implements Environment, ScriptCaller {
 
   runScript({ script, functionName, keys, argv, isRead }: Omit<ScriptRun, "caller">): void {
     this.#lua.run(
-      { script, functionName, keys, argv, isRead, isTentative: this.isTentative, caller: this },
+      { script, functionName, keys, argv, isRead, discardRisk: this.discardRisk, caller: this },
       this.output,
     );
   }

@@ -149,10 +149,14 @@ export class RedisRunner implements CommandRunner {
     trial: Trial | undefined,
   ): Outcome | ErrorResponse {
     this.#random = trial?.random ?? this.#node.random;
-    this.#lua ??= new LuaHost(work, {
-      below: (bound) => this.#random.below(bound),
-      float: () => this.#random.float(),
-    });
+    this.#lua ??= new LuaHost(
+      work,
+      {
+        below: (bound) => this.#random.below(bound),
+        float: () => this.#random.float(),
+      },
+      this.#node.scriptLimits,
+    );
     const scripts = this.#findScripts(pipeline);
     if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
@@ -190,7 +194,7 @@ export class RedisRunner implements CommandRunner {
           return MUST_DIVIDE;
         }
         const mayLeave = replies.length > 0 && request.kind === "call";
-        execution.isTentative = trial !== undefined || scope.mayMeetObstacle;
+        execution.discardRisk = trial !== undefined ? "high" : scope.mayMeetObstacle ? "low" : undefined;
         const heldBefore = heldBytes;
         heldBytes = work.measure(() => {
           work.hold(heldBefore);

@@ -56,6 +56,7 @@ export interface RedisServerDependencies {
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
+  readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
   readonly work: WorkMeter;
   readonly sampler: RequestSampler;
@@ -150,7 +151,7 @@ export class RedisServer implements RedisConnectionServer {
       for (const connection of this.#connections.values()) connection.connection.queueFlush();
     });
     this.keyCounts = new KeyCounts(this);
-    this.commandRunner = createRunner(this, this.log);
+    this.commandRunner = createRunner(this, this.log, deps.resetFunctionVariables === true);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
     this.#ids = new ClientIds(deps.info.node, this.random);
     this.#rated = { atMs: this.clock.nowMs(), traffic: NO_TRAFFIC, rates: NO_TRAFFIC };

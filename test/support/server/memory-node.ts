@@ -26,7 +26,7 @@ export interface MemoryNode {
 }
 
 export interface MemoryNodeOptions
-  extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings">>,
+  extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings" | "resetFunctionVariables">>,
     Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets"> {
   readonly clock?: Clock;
   readonly transport?: Transport;
@@ -50,6 +50,7 @@ export async function startMemoryNodes(
     groups,
     redirect,
     timings,
+    resetFunctionVariables: options.resetFunctionVariables,
   } as const;
   return Promise.all(members.map((member) => startNode({ ...member, ...common }, options)));
 }

@@ -8,6 +8,7 @@ import type { Execute } from "../../../redis/command.ts";
 import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
 import { findFieldExpiryStep } from "../../../redis/commands/field-expiry-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
+import { SCRIPT_LIMITS } from "../../../redis/lua/script-limits.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
 import { currentInfo } from "../diagnostics/server-commands.ts";
@@ -19,7 +20,7 @@ const NO_BYTES = new Uint8Array(0);
 const ANSWER_BYTES = 256 * 1024;
 
 /** The runner for the shards of a node. It shares cursors, monitors and statistics with the node's connections. */
-export function createRunner(server: ServerContext, log: Log): CommandRunner {
+export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): CommandRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
   const commands = new Map(COMMANDS.map((command) => [command, withAnswers(command, server)]));
   return new RedisRunner({
@@ -27,6 +28,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     clock,
     cursors,
     features: server.features,
+    scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
     // Nodes that start in the same millisecond must not share a sequence.
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,
