@@ -16,7 +16,12 @@ test("a key of S3 is hidden, also with a slash", () => {
 
 test.each([
   ['"redis://host:1?db=0&password=a/b"', '"redis://host:1?db=0&password=(redacted)"'],
+  ["redis://host?password=a@b", "redis://host?password=(redacted)"],
+  ['found "redis://host?password=a"b".', 'found "redis://host?password=(redacted)".'],
+  ["redis://app:secret@host?password=a@b", "redis://(redacted)@host?password=(redacted)"],
   ["redis:/:secret@host", "redis://(redacted)@host"],
+  ["valkey:/:secret@host", "valkey://(redacted)@host"],
+  ["redis//:secret@host", "redis://(redacted)@host"],
   [
     "https://app:secret@host/a script: 1f, on @user_script:1.",
     "https://(redacted)@host/a script: 1f, on @user_script:1.",
@@ -32,6 +37,8 @@ test.each([
   "redis://[[user]:password@]host",
   '["https://example.org/a","ada@example.org"]',
   "no page http://host:80/a script: 1f, on @user_script:1.",
+  "no page http://host:80/a for ada@example.org",
+  "/var/lib/redis/dump@1.rdb",
   "redis://host script: f, on @user_function:1.",
 ])("%s stays", (text) => {
   expect(withoutUrlPassword(text)).toBe(text);

@@ -37,7 +37,7 @@ export async function logIn(
   if (reply.text.startsWith("WRONGPASS"))
     cause =
       user === undefined
-        ? "the password of the default user is wrong; a colon follows the name of another user, as in redis://name:@host"
+        ? "the password of the default user is wrong; to log in as another user, write a colon after its name"
         : "the user or the password is wrong";
   throw new JobError("UNAUTHENTICATED", `cannot log in to ${link.name}: ${cause}`);
 }

@@ -18,6 +18,7 @@ test.each([
   "redis://:secret@cache:99999",
   "redis://cache/secret",
   "redis://cache?password=secret",
+  "redis://cache:6379?db=0&password=top@secret",
 ])("%s is refused without being quoted", (url) => {
   expect(() => parseRedisUrl(url)).toThrow(/^the URL must have the form (?!.*secret)/);
 });

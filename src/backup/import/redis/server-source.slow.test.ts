@@ -123,7 +123,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(await read(`redis://nodump:secret@${at}`)).toContain("refused DUMP: NOPERM");
     expect(await read(redis.url)).toContain("requires a password");
     expect(await read(`redis://limited@${at}`)).toBe(
-      `cannot log in to ${at}: the password of the default user is wrong; a colon follows the name of another user, as in redis://name:@host`,
+      `cannot log in to ${at}: the password of the default user is wrong; to log in as another user, write a colon after its name`,
     );
     expect(await read(`redis://limited:wrong@${at}`)).toBe(
       `cannot log in to ${at}: the user or the password is wrong`,
