@@ -70,7 +70,7 @@ export function collectionOf(type: string, value: unknown, stream: unknown, keep
         .filter(([member]) => keeps(member))
         .map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
     };
-  const elements = pairs.map(([id, fields]) => entryOf(id, fields, keeps));
+  const elements = pairs.flatMap(([id, fields]) => entryOf(id, fields, keeps) ?? []);
   const state: RdbStreamState =
     stream === undefined
       ? {
@@ -109,12 +109,12 @@ function scoreOf(score: unknown): number {
   return typeof score === "number" ? score : (parseDouble(bytesOf(score)) ?? unexpected("a score", score));
 }
 
-function entryOf(id: unknown, value: unknown, keeps: Keeps): RdbEntry {
-  const fields = arrayOf(value)
-    .flat()
-    .filter((_, at, all) => keeps(all[at % 2 === 0 ? at + 1 : at]));
-  if (fields.length === 0 || fields.length % 2 === 1) unexpected("fields and their values", value);
-  return { id: idOf(id), fields: fields.map(bytesOf) };
+/** `undefined` if it keeps no field. */
+function entryOf(id: unknown, value: unknown, keeps: Keeps): RdbEntry | undefined {
+  const all = arrayOf(value).flat();
+  if (all.length === 0 || all.length % 2 === 1) unexpected("fields and their values", value);
+  const fields = all.filter((_, at) => keeps(all[at % 2 === 0 ? at + 1 : at]));
+  return fields.length === 0 ? undefined : { id: idOf(id), fields: fields.map(bytesOf) };
 }
 
 type Fields = Readonly<Record<string, unknown>>;

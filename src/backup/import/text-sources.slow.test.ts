@@ -240,6 +240,12 @@ describe("JSON", () => {
     expect(await read("jsonl", lines, { omitsNulls: true })).toEqual({ found: [["3", ["a"]]], warnings: [] });
   });
 
+  test("--omit-nulls leaves out a stream entry that has only nulls, and keeps the others", async () => {
+    const line = '{"key":"x","type":"stream","value":[["1-1",{"a":null}],["2-1",{"a":"1"}]]}';
+    const { found } = await read("jsonl", line, { omitsNulls: true });
+    expect(found).toEqual([["x", [expect.objectContaining({ fields: ["a", "1"] })]]]);
+  });
+
   test.each([{}, { valueColumn: "a" }])("a key that is an object causes one notice (%j)", async (options) => {
     const lines = ['{"base64":"YQ=="}', '{"$oid":"65"}', "[1]"].map((id) => `{"_id":${id},"a":1}`);
     expect((await read("jsonl", lines.join("\n"), { keyColumn: "_id", ...options })).warnings).toEqual([
