@@ -39,7 +39,7 @@ test.each([
   ["an upvalue", "local limit", "limit = limit or get() or 'unset' return limit"],
   ["a table", "local t = {{}}", "t[1].limit = t[1].limit or get() or 'unset' return t[1].limit"],
   ["a metatable", "local t = {}", "return t.x or setmetatable(t, {__index = {x = get() or 'unset'}}).x"],
-  ["a table of 10,000 entries", "local t = {} for i = 1, 1e4 do t[i] = i end", REMEMBER],
+  ["a table of 200 entries", "local t = {} for i = 1, 200 do t[i] = i end", REMEMBER],
 ])("%s never keeps a guess about a key of another group", async (_name, variables, body) => {
   await load(variables, body);
   for (let i = 0; i < 2; i++) expect(await client.call(...call(B))).toBe("$1\r\n7");
@@ -91,10 +91,22 @@ test("a counter counts each call once", async () => {
   expect(await client.pipeline(keys.map(call))).toEqual(keys.map((_, i) => `:${i + 12}`));
 });
 
-test("a library with 5,000 entries counts each call once after its first discarded call", async () => {
-  await load("local n, t = 0, {} for i = 1, 5000 do t[i] = i end", "n = n + 1 get() return t[n]");
-  const first = Number((await client.call(...call(B))).slice(1));
-  for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${first + i}`);
+test("a library that has become small again keeps no guess", async () => {
+  await load(
+    "local t = {} for i = 1, 30000 do t[i] = i end",
+    `if args[1] == keys[1] then t = {} else ${REMEMBER} end`,
+  );
+  await client.call("FCALL", "f", "2", A, C, A);
+  expect(await client.call("FCALL", "f", "2", A, C, B)).toBe("$1\r\n7");
+});
+
+test.each([
+  ["table", "t = t or {} for i = 1, 6000 do t['k' .. i] = {v = ('x'):rep(900) .. i, e = i} end"],
+  ["string", "t = args[1]:rep(5e6)"],
+])("the copy of a large %s does not cause a restart of the interpreter", async (type, change) => {
+  await load("local t", `if args[1] then ${change} end return type(t)`);
+  for (const digit of ["1", "2"]) await client.call(...call(digit));
+  for (let i = 0; i < 2; i++) expect(await client.call("FCALL", "f", "2", A, C)).toEndWith(type);
 });
 
 test("calls in one batch find the keys that they name after a variable together", async () => {

@@ -114,7 +114,8 @@ export class LuaInterpreter {
   /** Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether it has undone anything. */
   endTentativeCalls(undoes: boolean): boolean {
     if (!this.hasTentativeCalls) return false;
-    return this.#saved.end(undoes, this.#limits.resetsVariables ? (sha) => this.#unload(sha) : undefined);
+    const reset = this.#limits.resetsVariables ? (sha: string): void => this.#unload(sha) : undefined;
+    return this.#withLimits(() => this.#saved.end(undoes, reset));
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
@@ -139,7 +140,8 @@ export class LuaInterpreter {
       this.needsReset =
         this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
         instance.heap.length > INSTANCE_BYTES_MAX ||
-        this.#heap.exceeds(this.#limits.bytesMax / 4);
+        // The copies of variables may keep replaced values alive.
+        (!this.hasTentativeCalls && this.#heap.exceeds(this.#limits.bytesMax / 4));
       return result;
     } catch (error) {
       // Lua 5.1 does not limit the recursion of its pattern matcher.

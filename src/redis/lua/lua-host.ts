@@ -32,7 +32,11 @@ export class LuaHost {
 
   /** See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of `WorkMeter.measure`. */
   endTentativeCalls(undoes: boolean): boolean {
-    return this.#interpreter?.endTentativeCalls(undoes) ?? false;
+    try {
+      return this.#interpreter?.endTentativeCalls(undoes) ?? false;
+    } finally {
+      if (this.#interpreter?.needsReset) this.#interpreter = undefined;
+    }
   }
 
   /** The error reply for a script that does not compile within the limits; `undefined`: it does. */

@@ -4,11 +4,8 @@ import type { LuaStack } from "./lua-values.ts";
 /** How likely a call is to be discarded. */
 export type DiscardRisk = "low" | "high";
 
-/** Only a small state is worth copying before a call with a low risk. */
+/** A copy precedes every tentative call, so a higher limit would slow down the libraries that keep a cache. */
 const VALUES_MAX = 500;
-/** After a discarded call, so many calls of its library count as having a high risk. */
-const WARY_CALLS = 1000;
-const WARY_VALUES_MAX = 40_000;
 
 /** The variables of libraries as they were before calls that may be discarded. `variables-prelude.ts` makes the copies. */
 export class SavedVariables {
@@ -17,9 +14,8 @@ export class SavedVariables {
   readonly #end: number;
   /** By the hash of each library that was called: whether its copy is complete. */
   readonly #called = new Map<string, boolean>();
-  /** By function: the limit at which a copy has failed. That attempt is repeated only after a discarded call. */
-  readonly #failedAt = new Map<number, number>();
-  readonly #waryCallsLeft = new Map<string, number>();
+  /** The functions whose last copy has failed. A call with a low risk makes a new attempt only after a discarded call. */
+  readonly #uncopied = new Set<number>();
 
   /** Pops the prelude's `endSaving` and `saveVariables`. */
   constructor(stack: LuaStack) {
@@ -36,17 +32,14 @@ export class SavedVariables {
   save(library: string, reference: number, risk: DiscardRisk): void {
     if (this.#called.get(library) === false) return;
     const stack = this.#stack;
-    const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
-    if (callsLeft > 0) this.#waryCallsLeft.set(library, callsLeft - 1);
-    const valuesMax = risk === "high" || callsLeft > 0 ? WARY_VALUES_MAX : VALUES_MAX;
-    const isHopeless = valuesMax <= (this.#failedAt.get(reference) ?? 0);
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#save);
     stack.pushLatin1(library);
     stack.module.lua_rawgeti(stack.state, REGISTRY, reference);
-    stack.pushNumber(isHopeless ? 0 : valuesMax);
+    stack.pushNumber(risk === "low" && this.#uncopied.has(reference) ? 0 : VALUES_MAX);
     const isComplete = this.#call(3);
     this.#called.set(library, isComplete);
-    if (!isComplete && !isHopeless) this.#failedAt.set(reference, valuesMax);
+    if (isComplete) this.#uncopied.delete(reference);
+    else this.#uncopied.add(reference);
   }
 
   /**
@@ -59,9 +52,8 @@ export class SavedVariables {
     stack.pushBoolean(restores);
     let hasChanged = this.#call(1);
     for (const [library, isComplete] of restores ? this.#called : []) {
-      this.#waryCallsLeft.set(library, WARY_CALLS);
       if (isComplete) continue;
-      this.#failedAt.clear();
+      this.#uncopied.clear();
       reset?.(library);
       hasChanged ||= reset !== undefined;
     }
