@@ -19,6 +19,10 @@ test.each([
   ["redis://host?password=a@b", "redis://host?password=(redacted)"],
   ['found "redis://host?password=a"b".', 'found "redis://host?password=(redacted)".'],
   ["redis://app:secret@host?password=a@b", "redis://(redacted)@host?password=(redacted)"],
+  ["redis://app:a&password=b@host", "redis://(redacted)@host"],
+  ['{"url":"redis://host?password=a","n":1}', '{"url":"redis://host?password=(redacted)","n":1}'],
+  ["s3://id:7/secret@bucket", "s3://(redacted)@bucket"],
+  ["https://app:123/secret@host", "https://(redacted)@host"],
   ["redis:/:secret@host", "redis://(redacted)@host"],
   ["valkey:/:secret@host", "valkey://(redacted)@host"],
   ["redis//:secret@host", "redis://(redacted)@host"],
@@ -38,7 +42,7 @@ test.each([
   '["https://example.org/a","ada@example.org"]',
   "no page http://host:80/a script: 1f, on @user_script:1.",
   "no page http://host:80/a for ada@example.org",
-  "/var/lib/redis/dump@1.rdb",
+  "/var/lib/redis//dump@1.rdb",
   "redis://host script: f, on @user_function:1.",
 ])("%s stays", (text) => {
   expect(withoutUrlPassword(text)).toBe(text);

@@ -28,7 +28,7 @@ export function parseRedisUrl(location: string): RedisUrl {
   const [, secure, user, password, host, port = `:${DEFAULT_PORT}`, database] = match ?? [];
   const address = host === undefined ? undefined : parseAddress(`${host}${port}`);
   // An `@` in the password of a query would make the rest of that password the host.
-  if (address === undefined || /[?&]password=/i.test(location)) {
+  if (address === undefined || /\?([^?]*&)?password=/i.test(location)) {
     throw new JobError(
       "BAD_INPUT",
       "the URL must have the form redis://[[user]:password@]host[:port][/database], or rediss:// for TLS",
