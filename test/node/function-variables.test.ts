@@ -109,6 +109,20 @@ test.each([
   for (let i = 0; i < 2; i++) expect(await client.call("FCALL", "f", "2", A, C)).toEndWith(type);
 });
 
+test("a call may replace a large string by a larger state", async () => {
+  await load(
+    "local s",
+    "s = nil local t = {} for i = 1, args[1] do t[i] = ('x'):rep(1e6) .. i end s = #t == 7 and table.concat(t) return #t",
+  );
+  expect([await client.call(...call("7")), await client.call(...call("30"))]).toEqual([":7", ":30"]);
+});
+
+test("a library with 200 entries counts each call once after its first discarded call", async () => {
+  await load("local n, t = 0, {} for i = 1, 200 do t[i] = i end", "n = n + 1 get() return t[n]");
+  const first = Number((await client.call(...call(B))).slice(1));
+  for (let i = 1; i <= 3; i++) expect(await client.call(...call(B))).toBe(`:${first + i}`);
+});
+
 test("calls in one batch find the keys that they name after a variable together", async () => {
   await load("local n = 0", "n = n + 1 redis.call('set', 'counted:' .. n, 'v') return n");
   const clients = await Promise.all(Array.from({ length: 40 }, () => RespClient.connect(nodes[0]!.port)));

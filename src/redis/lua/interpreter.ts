@@ -115,7 +115,7 @@ export class LuaInterpreter {
   endTentativeCalls(undoes: boolean): boolean {
     if (!this.hasTentativeCalls) return false;
     const reset = this.#limits.resetsVariables ? (sha: string): void => this.#unload(sha) : undefined;
-    return this.#withLimits(() => this.#saved.end(undoes, reset));
+    return this.#saved.end(undoes, reset);
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
@@ -140,8 +140,7 @@ export class LuaInterpreter {
       this.needsReset =
         this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
         instance.heap.length > INSTANCE_BYTES_MAX ||
-        // The copies of variables may keep replaced values alive.
-        (!this.hasTentativeCalls && this.#heap.exceeds(this.#limits.bytesMax / 4));
+        this.#heap.exceeds(this.#limits.bytesMax / 4);
       return result;
     } catch (error) {
       // Lua 5.1 does not limit the recursion of its pattern matcher.

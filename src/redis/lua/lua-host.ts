@@ -32,11 +32,7 @@ export class LuaHost {
 
   /** See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of `WorkMeter.measure`. */
   endTentativeCalls(undoes: boolean): boolean {
-    try {
-      return this.#interpreter?.endTentativeCalls(undoes) ?? false;
-    } finally {
-      if (this.#interpreter?.needsReset) this.#interpreter = undefined;
-    }
+    return this.#interpreter?.endTentativeCalls(undoes) ?? false;
   }
 
   /** The error reply for a script that does not compile within the limits; `undefined`: it does. */

@@ -4,8 +4,10 @@ import type { LuaStack } from "./lua-values.ts";
 /** How likely a call is to be discarded. */
 export type DiscardRisk = "low" | "high";
 
-/** A copy precedes every tentative call, so a higher limit would slow down the libraries that keep a cache. */
-const VALUES_MAX = 500;
+/** Copying a value takes about 1 µs. A call in a pipeline takes 30 µs, and a call at the coordinator 1 ms. */
+const VALUES_MAX: Readonly<Record<DiscardRisk, number>> = { low: 40, high: 500 };
+/** After a discarded call, so many calls of its library get the higher limit. */
+const WARY_CALLS = 100;
 
 /** The variables of libraries as they were before calls that may be discarded. `variables-prelude.ts` makes the copies. */
 export class SavedVariables {
@@ -16,6 +18,7 @@ export class SavedVariables {
   readonly #called = new Map<string, boolean>();
   /** The functions whose last copy has failed. A call with a low risk makes a new attempt only after a discarded call. */
   readonly #uncopied = new Set<number>();
+  readonly #waryCallsLeft = new Map<string, number>();
 
   /** Pops the prelude's `endSaving` and `saveVariables`. */
   constructor(stack: LuaStack) {
@@ -31,11 +34,14 @@ export class SavedVariables {
   /** Precedes a call of the function with this index in the registry. */
   save(library: string, reference: number, risk: DiscardRisk): void {
     if (this.#called.get(library) === false) return;
+    const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
+    if (callsLeft > 0) this.#waryCallsLeft.set(library, callsLeft - 1);
+    const valuesMax = VALUES_MAX[callsLeft > 0 ? "high" : risk];
     const stack = this.#stack;
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#save);
     stack.pushLatin1(library);
     stack.module.lua_rawgeti(stack.state, REGISTRY, reference);
-    stack.pushNumber(risk === "low" && this.#uncopied.has(reference) ? 0 : VALUES_MAX);
+    stack.pushNumber(risk === "low" && this.#uncopied.has(reference) ? 0 : valuesMax);
     const isComplete = this.#call(3);
     this.#called.set(library, isComplete);
     if (isComplete) this.#uncopied.delete(reference);
@@ -52,6 +58,7 @@ export class SavedVariables {
     stack.pushBoolean(restores);
     let hasChanged = this.#call(1);
     for (const [library, isComplete] of restores ? this.#called : []) {
+      this.#waryCallsLeft.set(library, WARY_CALLS);
       if (isComplete) continue;
       this.#uncopied.clear();
       reset?.(library);

@@ -11,6 +11,11 @@ export const VARIABLES_PRELUDE = `
 local savedByLibrary, isSaved, saved = {}, {}, nil
 local CAN_CHANGE = {table = true, ['function'] = true, thread = true}
 
+-- A copy keeps a replaced string in memory, so a long one counts as several values.
+local function weigh(value)
+  return type(value) == 'string' and 1 + (#value - #value % 2048) / 2048 or 1
+end
+
 local function reach(object)
   if frozen[object] or isSaved[object] then return end
   isSaved[object] = true
@@ -27,7 +32,7 @@ local function copyReachable(callback, valuesMax)
     local kind = type(object)
     if kind == 'table' then
       for key, value in next, object do
-        copy[key], values = value, values + 2
+        copy[key], values = value, values + weigh(key) + weigh(value)
         if values > valuesMax then return false end
         if CAN_CHANGE[type(key)] then reach(key) end
         if CAN_CHANGE[type(value)] then reach(value) end
@@ -39,12 +44,12 @@ local function copyReachable(callback, valuesMax)
       -- Lua does not show the upvalues of a C function.
       if not name and getinfo(object, 'u').nups > 0 then return false end
       while name do
-        count = count + 1
+        count, values = count + 1, values + weigh(value)
         copy[count] = value
         if CAN_CHANGE[type(value)] then reach(value) end
         name, value = getupvalue(object, count + 1)
       end
-      entry.upvalues, values = count, values + count
+      entry.upvalues = count
       if values > valuesMax then return false end
     else
       return false
