@@ -33,6 +33,11 @@ async function load(variables: string, body: string, on = client): Promise<void>
   expect(await on.call("FUNCTION", "LOAD", "REPLACE", code)).toEndWith("library");
 }
 
+/** Frees the memory of earlier libraries, with a script that exceeds its limit. */
+async function restartInterpreter(): Promise<void> {
+  expect(await client.call("EVAL", "return ('x'):rep(1e9)", "0")).toContain("too much memory");
+}
+
 const call = (key: string): string[] => ["FCALL", "f", "1", A, key];
 
 test.each([
@@ -104,17 +109,23 @@ test.each([
   ["table", "t = t or {} for i = 1, 6000 do t['k' .. i] = {v = ('x'):rep(900) .. i, e = i} end"],
   ["string", "t = args[1]:rep(5e6)"],
 ])("the copy of a large %s does not cause a restart of the interpreter", async (type, change) => {
+  await restartInterpreter();
   await load("local t", `if args[1] then ${change} end return type(t)`);
   for (const digit of ["1", "2"]) await client.call(...call(digit));
   for (let i = 0; i < 2; i++) expect(await client.call("FCALL", "f", "2", A, C)).toEndWith(type);
 });
 
-test("a call may replace a large string by a larger state", async () => {
+test("a call may use the memory of a large string that it has dropped", async () => {
+  await restartInterpreter();
   await load(
     "local s",
-    "s = nil local t = {} for i = 1, args[1] do t[i] = ('x'):rep(1e6) .. i end s = #t == 7 and table.concat(t) return #t",
+    `s = nil
+     if args[1] == 'fill' then s = ('x'):rep(7e6) return 1 end
+     local t, part = {}, ('y'):rep(1e6)
+     for i = 1, 28 do t[i] = part .. i end
+     return #t`,
   );
-  expect([await client.call(...call("7")), await client.call(...call("30"))]).toEqual([":7", ":30"]);
+  expect([await client.call(...call("fill")), await client.call(...call("use"))]).toEqual([":1", ":28"]);
 });
 
 test("a library with 200 entries counts each call once after its first discarded call", async () => {
