@@ -188,23 +188,8 @@ describe("stopping", () => {
 });
 
 describe("bun run cluster", () => {
-  /** Free ports for `count` nodes. The runner needs consecutive ones. */
-  function portsInARow(count: number): number {
-    for (;;) {
-      const [first] = freePorts(1);
-      try {
-        for (let port = first! + 1; port < first! + count; port++) {
-          Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop(true);
-        }
-        return first!;
-      } catch {
-        // A port is in use, so try elsewhere.
-      }
-    }
-  }
-
   function startCluster(name: string): { cluster: CommandProcess; port: number; data: string } {
-    const port = portsInARow(3);
+    const port = freePorts(3)[0]!;
     const data = join(directory, name);
     mkdirSync(data);
     return { cluster: start("cluster.ts", ["--port", String(port), "--data", data]), port, data };
@@ -242,7 +227,7 @@ describe("bun run cluster", () => {
     const cluster = start("cluster.ts", [
       ...flags,
       "--port",
-      String(portsInARow(1)),
+      String(freePorts(1)[0]!),
       "--data",
       join(directory, "json"),
     ]);
@@ -282,12 +267,12 @@ describe("bun run cluster", () => {
         "--data",
         join(directory, "late"),
       ]);
-    using taken = hold(portsInARow(2));
+    using taken = hold(freePorts(2)[0]!);
     const refused = startAt(taken.port);
     expect(await refused.exitCode()).toBe(1);
     expect(refused.err).toMatch(/^n1 could not start, and a new cluster needs all its nodes.* --port\.$/m);
 
-    const port = portsInARow(2);
+    const port = freePorts(2)[0]!;
     const created = startAt(port);
     await created.says(/2 nodes serve/);
     created.process.kill("SIGTERM");

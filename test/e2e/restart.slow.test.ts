@@ -32,21 +32,6 @@ async function stop(started: CommandProcess): Promise<void> {
 
 const addressOf = (port: number): string => `127.0.0.1:${port}`;
 
-/** The first of `count` free ports that follow each other. */
-function portsInARow(count: number): number {
-  for (;;) {
-    const [first] = freePorts(1) as [number];
-    try {
-      for (let port = first + 1; port < first + count; port++) {
-        Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop(true);
-      }
-      return first;
-    } catch {
-      // A port is in use, so try elsewhere.
-    }
-  }
-}
-
 test("a node comes back where it was, and a new port is remembered", async () => {
   const [port, other] = freePorts(2) as [number, number];
   const first = start(
@@ -80,7 +65,7 @@ test("a node comes back where it was, and a new port is remembered", async () =>
 });
 
 test("a cluster is started with the nodes that it has now", async () => {
-  const port = portsInARow(3);
+  const port = freePorts(3)[0]!;
   const [fourth] = freePorts(1) as [number];
   const cluster = start("cluster.ts", "--port", String(port), "--data", "trial");
   await cluster.says(/serve on/);
@@ -109,7 +94,7 @@ test("a cluster is started with the nodes that it has now", async () => {
 }, 90_000);
 
 test("a cluster is started without a lost node whose successor has its port", async () => {
-  const port = portsInARow(3);
+  const port = freePorts(3)[0]!;
   const flags = ["--port", String(port), "--data", "replaced"];
   const cluster = start("cluster.ts", ...flags);
   await cluster.says(/serve on/);
@@ -140,7 +125,7 @@ test("a cluster is started without a lost node whose successor has its port", as
 }, 90_000);
 
 test("a node without the others says what it waits for, shows its shards and serves stale reads", async () => {
-  const port = portsInARow(3);
+  const port = freePorts(3)[0]!;
   const cluster = start("cluster.ts", "--port", String(port), "--data", "waiting");
   await cluster.says(/serve on/);
   const ask = (...args: string[]) => cli([addressOf(port)], ...args);

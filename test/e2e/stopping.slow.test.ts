@@ -173,7 +173,7 @@ test.each([
       console.log(`not tried: there is no ${command[0]} on the PATH`);
       return;
     }
-    const [port] = freePorts(1) as [number];
+    const [port] = freePorts(3) as [number];
     const args = [
       "--port",
       String(port),

@@ -12,7 +12,8 @@ const WAIT_MS = 20_000;
 
 /** The command line of a demo whose ports are free now. */
 export function demoCommand(...flags: string[]): string[] {
-  const port = freePorts(20).find((first, i, ports) => ports[i + 2] === first + 2);
+  // A demo may add nodes.
+  const [port] = freePorts(10);
   return [process.execPath, join(ROOT, "src/bin/flotilla.ts"), "demo", "--port", String(port), ...flags];
 }
 

@@ -13,14 +13,16 @@ const claims: TCPSocketListener[] = [];
 let nextPort = PORT_LOW + BLOCK_PORTS * Math.floor(Math.random() * BLOCKS);
 
 /**
- * Returns `count` ports that are free now, and that no other test process gets. The members of a static cluster must know each other's
+ * Returns `count` consecutive ports that are free now, and that no other test process gets. The members of a static cluster must know each other's
  * ports before they start, so they cannot use port 0.
  */
 export function freePorts(count: number): number[] {
+  if (count >= BLOCK_PORTS) throw new RangeError(`a block has fewer than ${count} ports`);
   const ports: number[] = [];
   while (ports.length < count) {
     if (nextPort % BLOCK_PORTS === 0) claimBlock();
     const port = nextPort++;
+    if (ports.at(-1) !== port - 1) ports.length = 0;
     const listener = tryListen(port);
     listener?.stop(true);
     if (listener !== undefined) ports.push(port);
