@@ -3,9 +3,11 @@
  * page cache. Syncs run in Bun's thread pool.
  */
 import * as nodeFs from "node:fs";
-import { FileError, type FileHandle, type FileSystem } from "./env.ts";
+import { LinuxCachedReads } from "./cached-reads.ts";
+import { type CachedReads, FileError, type FileHandle, type FileSystem } from "./env.ts";
 import { attempt, fileError, refuseOtherNames } from "./file-errors.ts";
 import { lockFile, lockHolder } from "./file-lock.ts";
+import { readNoWait } from "./system-calls.ts";
 
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
@@ -72,11 +74,19 @@ class BunFileHandle implements FileHandle {
   readonly #fd: number;
   readonly #calls: ShortCalls;
   #open = true;
+  #cached: LinuxCachedReads | undefined;
 
   constructor(path: string, fd: number, calls: ShortCalls) {
     this.path = path;
     this.#fd = fd;
     this.#calls = calls;
+  }
+
+  get cached(): CachedReads | undefined {
+    const read = this.#open ? readNoWait() : undefined;
+    if (read === undefined) return undefined;
+    this.#cached ??= new LinuxCachedReads(this.#fd, read);
+    return this.#cached.isSupported ? this.#cached : undefined;
   }
 
   size(): number {
@@ -131,7 +141,10 @@ class BunFileHandle implements FileHandle {
   close(): void {
     if (!this.#open) return;
     this.#open = false;
-    attempt(`cannot close ${this.path}`, () => nodeFs.closeSync(this.#fd));
+    const fetching = this.#cached?.fetching;
+    // Another file must not get the descriptor before the fetch has used it.
+    if (fetching !== undefined) void fetching.then(() => nodeFs.close(this.#fd, () => {}));
+    else attempt(`cannot close ${this.path}`, () => nodeFs.closeSync(this.#fd));
   }
 }
 

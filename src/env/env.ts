@@ -127,9 +127,19 @@ export interface FileLock {
   release(): void;
 }
 
+/** Reads of a file that never block the thread on the disk. */
+export interface CachedReads {
+  /** Reads all `length` bytes if the system has them in memory. Otherwise it returns `false`, and the system starts to fetch them. */
+  read(target: Uint8Array, length: number, position: number): boolean;
+  /** Resolves when the bytes are in memory; with `false` if they cannot all be read. One call at a time. */
+  fetch(length: number, position: number): Promise<boolean>;
+}
+
 /** An open file. The caller closes it. */
 export interface FileHandle {
   readonly path: string;
+  /** `undefined`: the file is closed, or the system has no such reads for it. The latter may show only after the first of them. */
+  readonly cached?: CachedReads | undefined;
   /** Length in bytes. */
   size(): number;
   /**

@@ -51,6 +51,49 @@ function load(): LockBytes | undefined {
   return undefined;
 }
 
+/** Reads what the page cache has, and starts to fetch the rest. Returns the number of bytes; -1: the file has no such reads. */
+export type ReadNoWait = (descriptor: number, target: Uint8Array, length: number, position: number) => number;
+
+const RWF_NOWAIT = 8;
+
+let noWait: { readonly read: ReadNoWait | undefined } | undefined;
+
+/** `undefined` where the C library has no `preadv2`, or can't be called. */
+export function readNoWait(): ReadNoWait | undefined {
+  noWait ??= { read: process.platform === "linux" ? loadRead() : undefined };
+  return noWait.read;
+}
+
+function loadRead(): ReadNoWait | undefined {
+  for (const name of LIBRARIES) {
+    try {
+      const { preadv2, __errno_location } = dlopen(name, {
+        preadv2: { args: ["i32", "ptr", "i32", "i64", "i32"], returns: "i32" },
+        __errno_location: { args: [], returns: "ptr" },
+      }).symbols;
+      const errno = __errno_location()!;
+      const { EOPNOTSUPP, ENOSYS, EINVAL, EPERM } = constants.errno;
+      const unsupported = [EOPNOTSUPP, ENOSYS, EINVAL, EPERM];
+      // A `struct iovec` of a little-endian 64-bit system, in halves of its two fields.
+      const vector = new Uint32Array(new ArrayBuffer(16));
+      return (descriptor, target, length, position) => {
+        if (length > target.length) throw new RangeError("the target of a read is too short");
+        const address = ptr(target);
+        vector[0] = address >>> 0;
+        vector[1] = address / 2 ** 32;
+        vector[2] = length;
+        const count = preadv2(descriptor, vector, 1, position, RWF_NOWAIT);
+        if (count >= 0) return count;
+        // Any other error counts as a miss. The read that waits will report a failing disk.
+        return unsupported.includes(read.i32(errno, 0)) ? -1 : 0;
+      };
+    } catch {
+      // Another C library, or a system that forbids this.
+    }
+  }
+  return undefined;
+}
+
 const POLLOUT = 4;
 /** The length of `struct pollfd`, and the offset of its events. */
 const POLLFD_BYTES = 8;

@@ -40,6 +40,7 @@ import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
 import { openLsm } from "../storage/lsm.ts";
+import { DiskReads } from "../storage/table/disk-reads.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
 import type { Components } from "./components.ts";
 import { createQuorumService } from "./leaderless.ts";
@@ -61,9 +62,10 @@ export async function buildComponents(
   const moveLimits = moveLimitsOf(services.config);
   const identityFile = new IdentityFile(env, dataDirectory, identity, onFatal);
 
+  const disk = new DiskReads(env.clock, env.log);
   const seals = new SealTracker();
   const engineOptions = { ...ENGINE_LIMITS, ...services.options.engine, onFatal };
-  const engine = await openLsm(env, `${dataDirectory}/engine`, engineOptions, seals);
+  const engine = await openLsm({ ...env, disk }, `${dataDirectory}/engine`, engineOptions, seals);
   const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
   const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
   const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
@@ -153,7 +155,7 @@ export async function buildComponents(
     authorize: (request) => services.access.authorize(request),
   });
   const leaderless = createQuorumService({
-    env,
+    env: { ...env, disk },
     clock: services.clock,
     self: id,
     incarnation: identity.incarnation,

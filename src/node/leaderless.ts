@@ -20,11 +20,11 @@ import { QuorumMode, type QuorumModeDependencies } from "../routing/quorum-mode.
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
 import { keyspaceMetadataSchema } from "../shard/state/keyspaces.ts";
-import { openLsm } from "../storage/lsm.ts";
+import { type LsmEnv, openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 
 export interface LeaderlessDependencies {
-  readonly env: Env;
+  readonly env: Env & LsmEnv;
   readonly self: NodeId;
   /** Of this node's data directory. */
   readonly incarnation: string;

@@ -8,10 +8,12 @@ const GIB = 1024 * MIB;
 /** Bun's own descriptors, logs, and the tables of a compaction. */
 const OWN_FILES = 72;
 
-test("on a large machine all sizes are the defaults", () => {
+test("on a large machine all sizes are the defaults, and more tables stay open", () => {
   for (const openFilesMax of [20_000, Number.POSITIVE_INFINITY]) {
     const { engine, server } = machineSizes({ openFilesMax, memoryBytes: 8 * GIB });
-    expect(LSM_DEFAULTS).toMatchObject(engine);
+    const { openTables, ...caches } = engine;
+    expect(LSM_DEFAULTS).toMatchObject(caches);
+    expect(openTables).toBe(openFilesMax === 20_000 ? 4000 : 32_768);
     expect(DEFAULT_SERVER_LIMITS).toMatchObject(server);
   }
 });

@@ -1,6 +1,5 @@
 /**
- * Sizes a node to the machine, so that its connections, open tables and caches fit into what the process may use. No
- * size is above its default.
+ * Sizes a node to the machine, so that its connections, open tables and caches fit into what the process may use.
  *
  * Bun ends the process when it needs a file descriptor for itself and there is none. So the node never uses them all.
  */

@@ -6,6 +6,7 @@
 
 import type { Attributes } from "./attributes.ts";
 import type { KeyTrace } from "./key-trace.ts";
+import type { DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
 
 /**
  * An ordered list of operations that take effect together. A later operation wins. `clear` makes the batch reusable.
@@ -112,6 +113,8 @@ export interface PlainIterator extends Disposable {
    * has stepped over, so it gets further.
    */
   readonly isInterrupted: boolean;
+  /** On a node: whether reads from the disk have blocked the event loop for so long that the caller should continue in a later turn. */
+  readonly shouldYield?: boolean;
   close(): void;
 }
 
@@ -240,6 +243,9 @@ export interface Engine {
   getSync(key: Uint8Array, snapshot?: Snapshot, now?: number): Uint8Array | undefined;
   /** Like `getSync`, with the value's attributes. The object is reused, and borrowed for as long as the value. */
   getEntry(key: Uint8Array, snapshot?: Snapshot, now?: number): StoredEntry | undefined;
+  /** Like `getEntry`, but with `disk` it does not wait for the disk: it starts a fetch instead. See `DiskReads.takeWait`. */
+  getEntryAtOnce(key: Uint8Array): StoredEntry | undefined | typeof NOT_IN_MEMORY;
+  readonly disk?: DiskReads | undefined;
   /**
    * The places that `getSync(key)` searches now, and what it finds there. Throws as `getSync` does.
    */
@@ -280,6 +286,10 @@ export interface Engine {
   compact(span?: KeySpan): Promise<void>;
   /** Whether writers should slow down or stop because flushes or compactions are behind. */
   readonly pressure: WritePressure;
+  /** How far they are behind: 0 where slowing down begins, 1 where writers must stop. */
+  readonly strain: number;
+  /** The bytes of all batches of `writeUnlogged` so far. Their writer must slow itself down. */
+  readonly unloggedBytes: number;
   /** Why the engine refuses writes now (a full disk), or `undefined`. */
   readonly readOnlyReason: string | undefined;
   stats(): EngineStats;

@@ -78,14 +78,19 @@ export const LSM_DEFAULTS: LsmOptions = {
   onFatal: () => {},
 };
 
-/** The sizes that depend on the machine. They are the defaults, or less on a small one. */
+/** An open table takes a few kilobytes, so all of them take about a hundredth of the memory. */
+const MEMORY_PER_OPEN_TABLE = 256 * 1024;
+
+/** The sizes that depend on the machine. The caches have their default sizes, or less on a small one. */
 export function sizesFor({
   openFilesMax,
   memoryBytes,
 }: MachineLimits): Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes"> {
-  const { openTables, blockCacheBytes, memtableBytes } = LSM_DEFAULTS;
+  const { blockCacheBytes, memtableBytes } = LSM_DEFAULTS;
+  // Closing a table drops its cached filters, so as many stay open as descriptors and memory allow.
+  const openTables = Math.min(openFilesMax / 5, memoryBytes / MEMORY_PER_OPEN_TABLE);
   return {
-    openTables: Math.min(openTables, Math.max(8, Math.floor(openFilesMax / 5))),
+    openTables: Math.max(8, Math.floor(openTables)),
     blockCacheBytes: Math.min(blockCacheBytes, Math.floor(memoryBytes / 16)),
     // While flushes are behind there are several, and each has room for more than its limit.
     memtableBytes: Math.min(memtableBytes, Math.max(MIB, Math.floor(memoryBytes / 64))),

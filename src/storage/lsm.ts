@@ -80,6 +80,7 @@ import { StoreHealth } from "./store-health.ts";
 import { tableStats, writeStats } from "./store-stats.ts";
 import { BlockCache } from "./table/block-cache.ts";
 import { bloomHash } from "./table/bloom.ts";
+import { type DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
 import { TableCache } from "./table/table-cache.ts";
 import type { WrittenTable } from "./table/table-writer.ts";
 import { ValueCache } from "./value-cache.ts";
@@ -90,7 +91,9 @@ import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 const VALUES_SHARE = 1 / 8;
 
 /** The parts of `Env` that the engine uses. */
-export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log">;
+export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
+  readonly disk?: DiskReads | undefined;
+};
 
 /**
  * Opens the store in `directory`, creating it if it does not exist. Rejects with `LOCKED` if it is open already, with
@@ -103,9 +106,9 @@ export async function openLsm(
   sealListener?: SealListener,
 ): Promise<DurableEngine> {
   const all = lsmOptions(options);
-  const { background, clock, log } = outside;
+  const { background, clock, log, disk } = outside;
   const fs = closingFiles(orderedSyncs(outside.fs, directory), () => tables.closeHalf());
-  const env = { fs, background, clock, log };
+  const env = { fs, background, clock, log, disk };
   const cache = new BlockCache(all.blockCacheBytes);
   const values = new ValueCache(all.blockCacheBytes * VALUES_SHARE, {
     taken: (bytes) => {
@@ -116,8 +119,13 @@ export async function openLsm(
   const removals = new FileRemovals(env.background, env.log);
   // A memtable is sealed only between batches, so it may exceed its limit. A quarter of extra room means that its arena rarely has to grow.
   const memtables = new MemtablePool(all.memtableBytes + (all.memtableBytes >> 2));
-  const tables: TableCache = new TableCache(env.fs, directory, cache, all.openTables, (path) =>
-    removals.remove(path),
+  const tables: TableCache = new TableCache(
+    env.fs,
+    directory,
+    cache,
+    all.openTables,
+    (path) => removals.remove(path),
+    disk,
   );
   const store = await recoverStore(
     env.fs,
@@ -161,6 +169,7 @@ function walOptions({ walFileBytes: fileBytes, walSpareFiles: spareFiles }: LsmO
 }
 
 class LsmEngine implements DurableEngine {
+  unloggedBytes = 0;
   readonly #env: LsmEnv;
   readonly #directory: string;
   readonly #options: LsmOptions;
@@ -307,6 +316,7 @@ class LsmEngine implements DurableEngine {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const { bytes, byteLength, count } = encoded(batch);
     this.#apply(bytes, BATCH_HEADER_BYTES, byteLength, count);
+    this.unloggedBytes += byteLength;
   }
 
   sealIfFull(heldBytes = 0): void {
@@ -334,6 +344,24 @@ class LsmEngine implements DurableEngine {
     if (value === undefined) return undefined;
     this.#found.value = value;
     return this.#found;
+  }
+
+  get disk(): DiskReads | undefined {
+    return this.#env.disk;
+  }
+
+  getEntryAtOnce(key: Uint8Array): StoredEntry | undefined | typeof NOT_IN_MEMORY {
+    const { disk } = this.#env;
+    if (disk === undefined) return this.getEntry(key);
+    disk.mayWait = false;
+    try {
+      return this.getEntry(key);
+    } catch (error) {
+      if (error === NOT_IN_MEMORY) return NOT_IN_MEMORY;
+      throw error;
+    } finally {
+      disk.mayWait = true;
+    }
   }
 
   trace(key: Uint8Array, now = 0): KeyTrace {
@@ -379,6 +407,7 @@ class LsmEngine implements DurableEngine {
           ? undefined
           : new TombstoneAggregator(merged, rangeTombstones, pin.sequence, range.reverse === true),
       emptySpans: this.#emptySpans,
+      disk: this.#env.disk,
     };
     // A single cursor needs no merge, unless there are range tombstones: only `MergeCursor` can skip the ranges that they delete.
     const cursor = cursors.length === 1 && rangeTombstones.length === 0 ? cursors[0]! : merged;
@@ -438,6 +467,10 @@ class LsmEngine implements DurableEngine {
 
   get pressure(): WritePressure {
     return this.readOnlyReason === undefined ? this.#strain().pressure : "stop";
+  }
+
+  get strain(): number {
+    return this.#strain().strain;
   }
 
   get readOnlyReason(): string | undefined {

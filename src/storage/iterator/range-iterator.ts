@@ -61,6 +61,7 @@ export interface ReadView {
   readonly rangeTombstones: TombstoneAggregator | undefined;
   /** Where earlier scans have found no key. */
   readonly emptySpans: EmptySpans;
+  readonly disk?: { readonly shouldYield: boolean } | undefined;
 }
 
 /**
@@ -76,6 +77,7 @@ export class RangeIterator implements EngineIterator {
   readonly #now: number;
   readonly #rangeTombstones: TombstoneAggregator | undefined;
   readonly #emptySpans: EmptySpans;
+  readonly #disk: ReadView["disk"];
   readonly #release: () => void;
   readonly #limit: number;
   readonly #deletedKeysMax: number;
@@ -115,7 +117,12 @@ export class RangeIterator implements EngineIterator {
     this.#limit = range.limit ?? Number.POSITIVE_INFINITY;
     this.#left = this.#limit;
     this.#deletedKeysMax = range.deletedKeysMax ?? Number.POSITIVE_INFINITY;
+    this.#disk = view.disk;
     this.#release = release;
+  }
+
+  get shouldYield(): boolean {
+    return this.#disk?.shouldYield === true;
   }
 
   get key(): Uint8Array {

@@ -68,11 +68,11 @@ class Stretch {
    * Reads as much as there is. Reads nothing if the system refuses: a bad sector may be in a part that the scan does
    * not need.
    */
-  read({ handle, size }: TableFile, start: number): void {
+  read(file: TableFile, start: number): void {
     this.start = start;
     this.end = start;
     try {
-      this.end += handle.read(this.bytes, 0, Math.min(STRETCH_BYTES, size - start), start);
+      this.end += file.readUpTo(this.bytes, start, Math.min(STRETCH_BYTES, file.size - start));
     } catch {
       // The block is then read alone, which reports the error.
     }

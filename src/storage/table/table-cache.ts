@@ -1,6 +1,7 @@
 import type { FileSystem } from "../../env/env.ts";
 import { filePath } from "../files/file-names.ts";
 import type { BlockCache } from "./block-cache.ts";
+import type { DiskReads } from "./disk-reads.ts";
 import { TableReader } from "./table-reader.ts";
 
 /** What the cache needs from a `Table`. */
@@ -13,6 +14,8 @@ interface CachedTable {
 
 /** After this many tables were opened without a shortage of file descriptors, the limit grows by one again. */
 const OPENED_PER_GROWTH = 16;
+/** The share of the limit for tables whose opening waits for a fetch. Beyond it, opening a table waits for the disk. */
+const OPENING_SHARE = 1 / 4;
 
 /**
  * Limits the number of open tables: each takes a file descriptor and memory for its top index. CLOCK (Corbató 1968)
@@ -25,6 +28,7 @@ export class TableCache {
   readonly #remove: (path: string) => void;
   readonly #directory: string;
   readonly #blocks: BlockCache;
+  readonly #disk: DiskReads | undefined;
   readonly #openTablesMax: number;
   /** The current limit. */
   #openTables: number;
@@ -39,7 +43,9 @@ export class TableCache {
     blocks: BlockCache,
     openTables: number,
     remove: (path: string) => void = (path) => fs.remove(path),
+    disk?: DiskReads,
   ) {
+    this.#disk = disk;
     this.#fs = fs;
     this.#remove = remove;
     this.#directory = directory;
@@ -55,7 +61,15 @@ export class TableCache {
 
   /** Opens the file of table `number`. Throws `CORRUPT` or `FileError`. */
   open(number: number): TableReader {
-    return TableReader.open(this.#fs, filePath(this.#directory, number, "table"), number, this.#blocks);
+    const disk = this.#disk;
+    const mayWait = disk?.mayWait ?? true;
+    if (disk !== undefined && disk.heldFiles >= this.#openTables * OPENING_SHARE) disk.mayWait = true;
+    try {
+      const path = filePath(this.#directory, number, "table");
+      return TableReader.open(this.#fs, path, number, this.#blocks, 0, disk);
+    } finally {
+      if (disk !== undefined) disk.mayWait = mayWait;
+    }
   }
 
   removeFile(number: number): void {
@@ -64,7 +78,7 @@ export class TableCache {
 
   /** Closes unpinned tables until another one may be opened. */
   makeRoom(): void {
-    this.#closeUntil(this.#openTables - 1);
+    this.#closeUntil(this.#openTables - 1 - (this.#disk?.heldFiles ?? 0));
   }
 
   /** Closes half of the tables, because the process has too many files open. Returns false if none could be closed. */

@@ -2,6 +2,7 @@ import type { FileHandle } from "../../env/env.ts";
 import { corrupt } from "../storage-error.ts";
 import { Block } from "./block.ts";
 import type { BlockMemory } from "./block-memory.ts";
+import type { DiskReads } from "./disk-reads.ts";
 import { READ_BUFFER_BYTES, ReadBuffer } from "./read-buffer.ts";
 import {
   BLOCK_TRAILER_BYTES,
@@ -19,6 +20,7 @@ export class TableFile {
   /** Maximum length of a decompressed block, from the table's properties. */
   longestBlock = 0;
   readonly #buffer: ReadBuffer;
+  readonly #disk: DiskReads | undefined;
   /** Data that was read ahead: the first `#aheadBytes` bytes are those of the file from `#aheadAt` on. */
   #ahead: Uint8Array | undefined;
   #aheadAt = 0;
@@ -28,7 +30,14 @@ export class TableFile {
    * `readAhead`: bytes per read for a reader that goes through all data blocks in order and uses one at a time; 0:
    * each block is read alone, and is the caller's own. `buffer`: may be shared with other tables.
    */
-  constructor(handle: FileHandle, number: number, readAhead = 0, buffer = new ReadBuffer()) {
+  constructor(
+    handle: FileHandle,
+    number: number,
+    readAhead = 0,
+    buffer = new ReadBuffer(),
+    disk?: DiskReads,
+  ) {
+    this.#disk = disk;
     this.handle = handle;
     this.#buffer = buffer;
     this.number = number;
@@ -98,9 +107,16 @@ export class TableFile {
     return bytes;
   }
 
+  /** Returns the number of bytes, which is smaller than `length` only at the end of the file. */
+  readUpTo(target: Uint8Array, offset: number, length: number): number {
+    return (
+      this.#disk?.read(this.handle, target, length, offset) ?? this.handle.read(target, 0, length, offset)
+    );
+  }
+
   #read(target: Uint8Array, offset: number, length: number): void {
     this.#checkInside(offset, length);
-    const found = this.handle.read(target, 0, length, offset);
+    const found = this.readUpTo(target, offset, length);
     if (found !== length)
       throw corrupt(this.handle.path, offset, `expected ${length} bytes here, found ${found}`);
   }

@@ -4,6 +4,7 @@ import type { RangeTombstone } from "../range-tombstones/range-tombstone.ts";
 import { corrupt } from "../storage-error.ts";
 import { Block, BlockCursor } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
+import { type DiskReads, NOT_IN_MEMORY } from "./disk-reads.ts";
 import { IndexBlock } from "./index-block.ts";
 import { decodeRangeTombstones } from "./range-tombstone-block.ts";
 import { TableBlocks } from "./table-blocks.ts";
@@ -45,10 +46,17 @@ export class TableReader {
    * Opens table `number` at `path`. Without a cache, every block is read from the file each time. `readAhead`: for
    * readers that go from end to end; see `TableFile`. Throws `CORRUPT` or `FileError`.
    */
-  static open(fs: FileSystem, path: string, number: number, cache?: BlockCache, readAhead = 0): TableReader {
+  static open(
+    fs: FileSystem,
+    path: string,
+    number: number,
+    cache?: BlockCache,
+    readAhead = 0,
+    disk?: DiskReads,
+  ): TableReader {
     const handle = fs.open(path, "read");
     try {
-      const file = new TableFile(handle, number, readAhead, cache?.readBuffer);
+      const file = new TableFile(handle, number, readAhead, cache?.readBuffer, disk);
       if (file.size < FOOTER_BYTES) throw corrupt(path, 0, `${file.size} bytes are too few for a table`);
       const footer = decodeFooter(file.bytes(file.size - FOOTER_BYTES, FOOTER_BYTES), path, file.size);
       const properties = decodeProperties(file.block(footer.properties));
@@ -56,7 +64,8 @@ export class TableReader {
       const blocks = new TableBlocks(file, new IndexBlock(new Block(file.block(footer.topIndex))), cache);
       return new TableReader(file, properties, blocks, footer.rangeTombstones);
     } catch (error) {
-      handle.close();
+      if (error === NOT_IN_MEMORY) disk!.closeAfterWait(handle);
+      else handle.close();
       throw error;
     }
   }

@@ -124,6 +124,13 @@ export class MemoryEngine implements Engine {
     return this.getEntry(key, snapshot, now)?.value;
   }
 
+  readonly strain = 0;
+  readonly unloggedBytes = 0;
+
+  getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {
+    return this.getEntry(key);
+  }
+
   getEntry(key: Uint8Array, snapshot?: Snapshot, now?: number): StoredEntry | undefined {
     const entries = this.#at(snapshot);
     const entry = entries[lowerBound(entries, key)];

@@ -1,0 +1,236 @@
+/**
+ * Reads of tables that do not block the event loop. `docs/internals/decisions/large-data.md` has the reasons.
+ *
+ * A read that may not wait and misses the page cache fails, but the kernel has then started to fetch the bytes. So many fetches are in
+ * flight without a thread for each. The kernel does not report their end. One asynchronous read therefore waits for the oldest, and then
+ * the others are probed. That takes one thread of Bun's pool, and leaves the others to the syncs.
+ *
+ * For example, a GET needs a block that is in no cache:
+ *
+ * 1. `Engine.getEntryAtOnce` clears `mayWait`. `read` starts the fetch and throws `NOT_IN_MEMORY`.
+ * 2. The replica calls `takeWait`, parks the request, and serves others.
+ * 3. The fetch arrives, and the wait is over. The replica runs the GET again, which finds the block in the page cache.
+ */
+import type { Clock, FileHandle, Log, Timer } from "../../env/env.ts";
+import { DurationHistogram } from "../../lib/duration-histogram.ts";
+import { DiskWait, type FileRange } from "./disk-wait.ts";
+import { READ_BUFFER_BYTES } from "./read-buffer.ts";
+
+/** Thrown by a read that would wait and may not. `Engine.getEntryAtOnce` catches and returns it. */
+export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
+
+/**
+ * When the queue of the device is full, even the start of a fetch blocks. So the fetches in flight are limited. A request that has one in
+ * flight already gets the lower limit, so that an MGET of many keys leaves room for other requests.
+ */
+const IN_FLIGHT_MAX = 128;
+const IN_FLIGHT_MAX_FOR_FURTHER = 64;
+/** How many queued ranges are probed in one turn of the event loop. */
+const PROBES_MAX = 1024;
+/** The fetches in flight are probed at least this often, so that a slow one does not delay the others. */
+const PROBE_MS = 4;
+const COLD_MS = 60_000;
+/** `shouldYield` holds once the blocking reads of a turn reach either limit. */
+const TURN_BLOCKED_MS_MAX = 2;
+const TURN_BLOCKED_READS_MAX = 8;
+/** Where the page cache cannot be asked, a read that takes this long counts as a miss. */
+const MISS_MS_MIN = 0.1;
+
+interface Fetch extends FileRange {
+  readonly startedMs: number;
+  readonly waits: DiskWait[];
+}
+
+/** All engines of a node share one. Without it, as in the embedded engine, every read waits for the disk. */
+export class DiskReads {
+  /** Cleared during a point lookup that must not wait. Iterators always wait. */
+  mayWait = true;
+  /** Called after each read that has blocked the event loop. It must not read from an engine. */
+  onBlocked: () => void = () => {};
+  /** The time from the start of each fetch until its arrival was noticed. */
+  readonly fetches = new DurationHistogram();
+  /** The reads that have blocked the event loop. */
+  readonly blockingReads = new DurationHistogram();
+  /** The reads from files that cannot be read without waiting, whether or not the page cache had the bytes. */
+  unsupportedReads = 0;
+  /** The files that stay open only for a fetch; see `closeAfterWait`. */
+  heldFiles = 0;
+  readonly #clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
+  readonly #log: Pick<Log, "info">;
+  /** By `nameOf`, oldest first. */
+  readonly #inFlight = new Map<string, Fetch>();
+  /** The waits with queued ranges, in the order in which they start their next one. */
+  readonly #backlog = new Set<DiskWait>();
+  readonly #scratch = new Uint8Array(READ_BUFFER_BYTES);
+  /** Collects the misses since the last `takeWait`. */
+  #wait: DiskWait | undefined;
+  #isAwaiting = false;
+  #timer: Timer | undefined;
+  #missedAtMs: number | undefined;
+  #turnBlockedMs = 0;
+  #turnBlockedReads = 0;
+
+  constructor(clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">, log: Pick<Log, "info">) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  get inFlight(): number {
+    return this.#inFlight.size;
+  }
+
+  /** The number of ranges that wait for their fetch to start. */
+  get queued(): number {
+    let count = 0;
+    for (const { queued } of this.#backlog) count += queued.length;
+    return count;
+  }
+
+  /** Whether a read has missed the page cache lately. Precautions that cost CPU time are taken only then. */
+  get isCold(): boolean {
+    return this.#missedAtMs !== undefined && this.#clock.nowMs() - this.#missedAtMs < COLD_MS;
+  }
+
+  /** Whether reads have blocked this turn of the event loop for so long that work in steps, such as a scan, should end its step. */
+  get shouldYield(): boolean {
+    return this.#turnBlockedMs >= TURN_BLOCKED_MS_MAX || this.#turnBlockedReads >= TURN_BLOCKED_READS_MAX;
+  }
+
+  /** Like `FileHandle.read`, to the start of `target`. Throws `NOT_IN_MEMORY` if it would wait and may not. */
+  read(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
+    const { cached } = handle;
+    const mayStart = this.mayWait || this.#mayStart(this.#wait);
+    if (mayStart && cached?.read(target, length, position)) return length;
+    // The first read of a file may have shown that it cannot be read without waiting.
+    if (this.mayWait || handle.cached === undefined) return this.#block(handle, target, length, position);
+    this.#wait ??= new DiskWait();
+    const range = { handle, position, length };
+    if (mayStart) this.#started(range, this.#wait);
+    else {
+      this.#wait.queued.push(range);
+      this.#backlog.add(this.#wait);
+    }
+    this.#awaitOldest();
+    throw NOT_IN_MEMORY;
+  }
+
+  /** Whether a read has missed since the last `takeWait`. */
+  get hasMissed(): boolean {
+    return this.#wait !== undefined;
+  }
+
+  /** The fetches for the misses since the last call; `undefined`: there were none. */
+  takeWait(): DiskWait | undefined {
+    const wait = this.#wait;
+    this.#wait = undefined;
+    return wait;
+  }
+
+  /** Closes a file whose last read has missed, once the fetch no longer needs it. */
+  closeAfterWait(handle: FileHandle): void {
+    this.heldFiles++;
+    this.#wait!.whenOver(() => {
+      this.heldFiles--;
+      handle.close();
+    });
+  }
+
+  #block(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
+    const startedMs = this.#clock.nowMs();
+    const count = handle.read(target, 0, length, position);
+    const blockedMs = this.#clock.nowMs() - startedMs;
+    if (handle.cached !== undefined) this.#missedAtMs = startedMs;
+    else {
+      if (this.unsupportedReads++ === 0)
+        this.#log.info(
+          "this system cannot read tables without waiting, so each read from the disk delays all clients of the node",
+        );
+      if (blockedMs < MISS_MS_MIN) return count;
+    }
+    this.blockingReads.record(Math.round(blockedMs * 1000));
+    this.#turnBlockedMs += blockedMs;
+    if (this.#turnBlockedReads++ === 0) this.#clock.endOfTurn(this.#endTurn);
+    this.onBlocked();
+    return count;
+  }
+
+  readonly #endTurn = (): void => {
+    this.#turnBlockedMs = 0;
+    this.#turnBlockedReads = 0;
+  };
+
+  #mayStart(wait: DiskWait | undefined): boolean {
+    return this.#inFlight.size < (wait?.inFlight ? IN_FLIGHT_MAX_FOR_FURTHER : IN_FLIGHT_MAX);
+  }
+
+  /** Records that the kernel fetches a range. */
+  #started(range: FileRange, wait: DiskWait): void {
+    const { handle, position, length } = range;
+    const name = nameOf(range);
+    const fetch = this.#inFlight.get(name);
+    this.#missedAtMs = this.#clock.nowMs();
+    wait.inFlight++;
+    if (fetch !== undefined) fetch.waits.push(wait);
+    else this.#inFlight.set(name, { handle, position, length, startedMs: this.#missedAtMs, waits: [wait] });
+  }
+
+  #awaitOldest(): void {
+    const [oldest] = this.#inFlight;
+    if (oldest === undefined && this.#backlog.size === 0) return;
+    this.#timer ??= this.#clock.timer(oldest === undefined ? 0 : PROBE_MS, () => {
+      this.#timer = undefined;
+      this.#probe();
+    });
+    if (oldest === undefined || this.#isAwaiting) return;
+    const [name, fetch] = oldest;
+    this.#isAwaiting = true;
+    // A file that was closed meanwhile needs no fetch.
+    const fetched = fetch.handle.cached?.fetch(fetch.length, fetch.position) ?? Promise.resolve(true);
+    void fetched.then((isComplete) => {
+      this.#isAwaiting = false;
+      if (this.#inFlight.get(name) === fetch) this.#ended(name, fetch, isComplete);
+      this.#probe();
+    });
+  }
+
+  /** Probes all fetches in flight, not only up to the first that is missing: if the kernel has dropped some, they start again together. */
+  #probe(): void {
+    for (const [name, fetch] of this.#inFlight) if (this.#isInMemory(fetch)) this.#ended(name, fetch, true);
+    let probes = 0;
+    for (const wait of this.#backlog) {
+      if (!this.#mayStart(undefined) || probes >= PROBES_MAX) break;
+      if (!this.#mayStart(wait)) continue;
+      const range = wait.queued.shift();
+      this.#backlog.delete(wait);
+      if (range === undefined) continue;
+      // Adding the wait again moves it to the end of the set, where this loop will reach it once more.
+      if (wait.queued.length > 0) this.#backlog.add(wait);
+      probes++;
+      if (this.#isInMemory(range)) wait.notify();
+      else this.#started(range, wait);
+    }
+    this.#awaitOldest();
+  }
+
+  /** If not, the kernel starts to fetch the range. A longer block than the scratch buffer is left to `#awaitOldest`. */
+  #isInMemory({ handle, position, length }: FileRange): boolean {
+    const { cached } = handle;
+    return (
+      cached === undefined || (length <= READ_BUFFER_BYTES && cached.read(this.#scratch, length, position))
+    );
+  }
+
+  #ended(name: string, { startedMs, waits }: Fetch, isComplete: boolean): void {
+    this.#inFlight.delete(name);
+    this.fetches.record(Math.round((this.#clock.nowMs() - startedMs) * 1000));
+    for (const wait of waits) {
+      wait.hasFailed ||= !isComplete;
+      wait.inFlight--;
+      wait.notify();
+    }
+  }
+}
+
+function nameOf({ handle, position }: FileRange): string {
+  return `${position} ${handle.path}`;
+}
