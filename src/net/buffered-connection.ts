@@ -15,6 +15,7 @@ import type { ServerLimits } from "./limits.ts";
 import { failureResponse } from "./request-failure.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { UnfinishedRequest } from "./unfinished-request.ts";
+import type { Writer } from "./write-gate.ts";
 
 /** What a protocol adds to a `BufferedConnection`: it reads requests from the input and writes replies to the output. */
 export interface ConnectionProtocol {
@@ -71,7 +72,7 @@ const ROW_MS_MAX = 5;
  * A client's connection. While too much is in flight or unread, it stops reading, unless it has to read ahead (`ReadAhead`). A client
  * that does not read its replies, or stops in the middle of a request, is disconnected.
  */
-export class BufferedConnection implements ServerConnection, Flushable, HeldInput {
+export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
   /** When the first request must have arrived, on the monotonic clock. */
@@ -79,6 +80,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** The client has closed its side, or the connection is gone. In the first case the client may still read. */
   hasLeft = false;
   receivedBytes = 0;
+  writeBytes = 0;
   /** When bytes last arrived, on the monotonic clock. */
   lastReceivedMs: number;
   readonly #connection: Connection;
@@ -174,6 +176,20 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   release(): void {
     this.#isHeld = false;
     this.#pauseOrResume();
+  }
+
+  /** See `WriteGate.admit`. The protocol keeps a request that is not admitted, and offers it again in `handleNext`. */
+  admitWrite(bytes: number): number | undefined {
+    return this.#flushQueue.writes.admit(this, bytes);
+  }
+
+  /** See `WriteGate.release`. */
+  releaseWrite(bytes: number, startedMs: number, hasSucceeded: boolean): void {
+    this.#flushQueue.writes.release(this, bytes, startedMs, hasSucceeded);
+  }
+
+  resumeWrites(): void {
+    this.#handleRequests();
   }
 
   drained(): void {
@@ -275,6 +291,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #close(): void {
     this.#phase = "closed";
     this.hasLeft = true;
+    this.#flushQueue.writes.closed(this);
     this.#chargeInput();
   }
 
@@ -301,7 +318,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
           this.queueFlush();
           break;
         }
-        if (protocol.isBusy()) break;
+        if (this.#isBusy()) break;
         if (protocol.handleNext()) continue;
         this.#needsBytes = !protocol.isBlocked;
         break;
@@ -318,6 +335,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     }
     if (this.#isDone()) this.finish();
     this.#pauseOrResume();
+  }
+
+  #isBusy(): boolean {
+    return this.#protocol.isBusy() || this.#flushQueue.writes.holds(this);
   }
 
   #isDone(): boolean {
@@ -339,7 +360,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     const { isBlocked, input } = this.#protocol;
     if (this.#isHeld) return true;
     const isFull = (this.#hasMore || isBlocked) && input.bufferedBytes > this.#limits.replyBytesPause;
-    if (!isFull && !this.#protocol.isBusy()) return false;
+    if (!isFull && !this.#isBusy()) return false;
     return !((this.#backpressure.isStalled || this.#protocol.isWaiting) && this.#mayReadAhead());
   }
 

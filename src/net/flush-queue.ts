@@ -1,6 +1,7 @@
 import type { Clock } from "../env/env.ts";
 import { LargeInputs } from "./large-inputs.ts";
 import { ReadAhead } from "./read-ahead.ts";
+import { WriteGate } from "./write-gate.ts";
 
 /** A connection whose output is written at the end of a turn of the event loop. */
 export interface Flushable {
@@ -16,6 +17,7 @@ export class FlushQueue {
   /** Which of the connections may read on. */
   readonly largeInputs: LargeInputs;
   readonly readAhead = new ReadAhead();
+  readonly writes: WriteGate;
   readonly #clock: Clock;
   #queued: Flushable[] = [];
   /** Empty between flushes: the two arrays are used in alternation. */
@@ -24,6 +26,7 @@ export class FlushQueue {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.writes = new WriteGate(clock);
     this.largeInputs = new LargeInputs(clock);
   }
 

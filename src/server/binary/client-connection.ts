@@ -9,7 +9,8 @@
 import { setCaller } from "../../../protocol/client/caller.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
-import { REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
 import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../../protocol/frame.ts";
@@ -77,8 +78,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly protocolName = "binary";
   readonly input = new FrameReader(CLIENT_FRAME_BYTES_MAX);
   readonly connection: BufferedConnection;
-  /** Requests may overtake each other: none ever has to wait for an earlier one. */
-  readonly isBlocked = false;
   readonly #parts: ClientConnectionParts;
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
@@ -96,11 +95,16 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly #reads: (DeferrableRequest | undefined)[] = [];
   /** By slot: the sample of the request, if the sampler took one. */
   readonly #samples: (Sample | undefined)[] = [];
+  /** By slot: the size of a write, and when the `WriteGate` admitted it. */
+  readonly #writeBytes: number[] = [];
+  readonly #admittedMs: (number | undefined)[] = [];
   readonly #freeSlots: number[] = [];
   readonly #deferred = new DeferredReads<DeferrableRequest>();
   /** The client's id of the request that subscribed to the topology; -1 without a subscription. */
   #subscription = -1;
   #knownView: number | undefined;
+  /** A write that waits for the `WriteGate`. No other request ever waits for an earlier one. */
+  #blocked: Frame | undefined;
 
   constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
     this.#parts = parts;
@@ -109,8 +113,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#identity = new ClientIdentity(access, connection, env.clock, limits, false);
   }
 
+  get isBlocked(): boolean {
+    return this.#blocked !== undefined;
+  }
+
   get isIdle(): boolean {
-    return this.#inFlight === this.#watching;
+    return this.#inFlight === this.#watching && this.#blocked === undefined;
   }
 
   isBusy(): boolean {
@@ -133,14 +141,16 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   quit(): void {
+    this.#blocked = undefined;
     this.connection.quit();
   }
 
   handleNext(): boolean {
-    const frame = this.input.next();
+    const frame = this.#blocked ?? this.input.next();
     if (frame === undefined) return false;
+    this.#blocked = undefined;
     this.#execute(frame);
-    return true;
+    return this.#blocked === undefined;
   }
 
   /**
@@ -174,6 +184,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#inFlight--;
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
     this.#reads[slot] = undefined;
+    const admittedMs = this.#admittedMs[slot];
+    if (admittedMs !== undefined)
+      this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
     const sample = this.#samples[slot];
     if (sample !== undefined && isTurnedAway(response)) sample.weight = 0;
     this.#respond(requestId, response);
@@ -258,6 +271,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
         });
       return;
     }
+    const writeBytes = isWrite(request) ? bytesOfRequest(request) : undefined;
+    const admittedMs = writeBytes === undefined ? undefined : this.connection.admitWrite(writeBytes);
+    if (writeBytes !== undefined && admittedMs === undefined) {
+      this.#blocked = frame;
+      return;
+    }
     setCaller(request, this.#parts.access.isOpen ? undefined : this.#identity.caller);
     if (request.kind === "topology" && request.forward !== undefined) {
       this.#routing = request.forward ? "forward" : "redirect";
@@ -271,6 +290,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if (request.kind === "changes") this.#watching++;
     const slot = this.#freeSlots.pop() ?? this.#ids.length;
     this.#ids[slot] = frame.requestId;
+    this.#writeBytes[slot] = writeBytes ?? 0;
+    this.#admittedMs[slot] = admittedMs;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);

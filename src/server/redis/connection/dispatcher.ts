@@ -115,6 +115,8 @@ export class Dispatcher implements ReplySink {
   replied(pending: PendingCommand, error: string | undefined): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
+    if (pending.admittedMs !== undefined)
+      this.#client.connection.releaseWrite(pending.admittedBytes, pending.admittedMs, error === undefined);
     pending.tracking?.answered(error !== undefined);
     if (error !== undefined) guardState(this.#client, pending, error);
     if (pending.blocking !== undefined) this.#client.server.blocked.remove(this.#client.id);

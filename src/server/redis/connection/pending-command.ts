@@ -26,6 +26,9 @@ export class PendingCommand {
   /** The position in the connection's `ReplyQueue`. It is also the id of the command's request. */
   position = 0;
   startedMs = 0;
+  /** For a write that the `WriteGate` counts: when it was admitted, and its size. */
+  admittedMs: number | undefined = undefined;
+  admittedBytes = 0;
   isDone = false;
   plan: Plan = "local";
 

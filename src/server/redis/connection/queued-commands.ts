@@ -16,13 +16,13 @@ export class QueuedCommands {
   readsFunctions = false;
   /** How many of the commands run on the client's node; see `mixed-block.ts`. */
   localCount = 0;
-  #bytes = 0;
+  bytes = 0;
 
   /** Returns the error if the command does not fit. */
   add(command: Command, args: Arguments): string | undefined {
-    const bytes = this.#bytes + sizeOfStep(args);
+    const bytes = this.bytes + sizeOfStep(args);
     if (bytes > CALL_BYTES_MAX) return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
-    this.#bytes = bytes;
+    this.bytes = bytes;
     this.commands.push({ command, args });
     if (isLocalInMulti(command)) this.localCount++;
     this.isReadOnly &&= !command.isWrite;

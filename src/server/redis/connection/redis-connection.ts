@@ -1,4 +1,6 @@
+import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import { REQUEST_BYTES } from "../../../../protocol/client/request-memory.ts";
 import type { ProtocolError } from "../../../../protocol/errors.ts";
 import type { ClientRequest, Keyspace } from "../../../../protocol/messages.ts";
 import { RespReader, type RespWriter } from "../../../../protocol/resp/resp.ts";
@@ -205,7 +207,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     pending.plan = plan(pending, this, groups);
     if (pending.homeKey !== undefined) pending.mayLeaveGroup = mayLeaveGroup(pending, this, groups);
     const route = this.#scheduler.routeOf(pending, groups, this.input.bufferedBytes === 0);
-    if (route === undefined || this.#waitsForFunctions(pending)) return false;
+    if (route === undefined || this.#waitsForFunctions(pending) || this.#waitsForRoom(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
     this.#sample(pending);
@@ -230,6 +232,14 @@ export class RedisConnection implements ConnectionProtocol, Client {
   #waitsForFunctions({ command, args }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
     return reads === true && !this.server.functions.isReadyFor(args, this.#resume);
+  }
+
+  /** A blocking command is not counted, because it may stay in flight for any time. */
+  #waitsForRoom(pending: PendingCommand): boolean {
+    if (!pending.writes) return false;
+    pending.admittedBytes = REQUEST_BYTES + sizeOfStep(pending.args) + (this.transaction?.bytes ?? 0);
+    pending.admittedMs = this.connection.admitWrite(pending.admittedBytes);
+    return pending.admittedMs === undefined;
   }
 
   readonly #resume = (): void => this.connection.queueFlush();

@@ -1,0 +1,112 @@
+/**
+ * Bounds the bytes of the writes that the clients of a node have in flight (`docs/internals/decisions/large-data.md`). At the bound, a
+ * connection whose next request is a write waits, and the node stops reading from it. The timeout of that write has not begun yet, so
+ * load beyond what the disks can take is slowed down and not refused.
+ */
+import type { Clock } from "../env/env.ts";
+import { TurnClock } from "../lib/turn-clock.ts";
+
+const BYTES_MAX = 16 * 1024 * 1024;
+const BYTES_MIN = 1024 * 1024;
+/** A write that succeeds after a longer time halves the bound. */
+const SLOW_MS = 400;
+/** Without slow writes, the bound doubles in this time. */
+const DOUBLING_MS = 2000;
+/** A connection without a write in flight may always send one of this size, so it does not wait behind a bulk load. */
+const SMALL_BYTES = 4096;
+
+/** What the gate knows of one connection. */
+export interface Writer {
+  /** Maintained by the gate: the counted bytes of its writes in flight. */
+  writeBytes: number;
+  /** Handles the requests that have waited, before it returns. */
+  resumeWrites(): void;
+}
+
+export class WriteGate {
+  readonly #clock: Pick<Clock, "endOfTurn">;
+  readonly #turn: TurnClock;
+  #bytes = 0;
+  /** The bound when it was last lowered, and the time of that. */
+  #lowered = BYTES_MAX;
+  #loweredMs = Number.NEGATIVE_INFINITY;
+  /** In the order in which they get room. */
+  readonly #waiting = new Set<Writer>();
+  #resumed: Writer | undefined;
+  #isScheduled = false;
+
+  constructor(clock: Pick<Clock, "nowMs" | "endOfTurn">) {
+    this.#clock = clock;
+    this.#turn = new TurnClock(clock);
+  }
+
+  /** The number of connections that wait. */
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  /** Whether the connection waits for `resumeWrites`. */
+  holds(writer: Writer): boolean {
+    return this.#waiting.size > 0 && this.#waiting.has(writer);
+  }
+
+  /** Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the connection must wait for `resumeWrites`. */
+  admit(writer: Writer, bytes: number): number | undefined {
+    const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
+    if (!(isFirst && this.#hasRoom) && (writer.writeBytes > 0 || bytes > SMALL_BYTES)) {
+      this.#waiting.add(writer);
+      this.#schedule();
+      return undefined;
+    }
+    this.#bytes += bytes;
+    writer.writeBytes += bytes;
+    return this.#turn.nowMs();
+  }
+
+  /** A write has its reply. */
+  release(writer: Writer, bytes: number, startedMs: number, hasSucceeded: boolean): void {
+    // The connection has closed.
+    if (writer.writeBytes === 0) return;
+    // Writes from before the last change say nothing about the current bound.
+    if (hasSucceeded && startedMs > this.#loweredMs && this.#turn.nowMs() - startedMs > SLOW_MS) {
+      this.#lowered = Math.max(BYTES_MIN, Math.min(this.#bound, this.#bytes) / 2);
+      this.#loweredMs = this.#turn.nowMs();
+    }
+    this.#bytes -= bytes;
+    writer.writeBytes -= bytes;
+    this.#schedule();
+  }
+
+  closed(writer: Writer): void {
+    this.#waiting.delete(writer);
+    this.#bytes -= writer.writeBytes;
+    writer.writeBytes = 0;
+    this.#schedule();
+  }
+
+  get #bound(): number {
+    return Math.min(BYTES_MAX, this.#lowered * 2 ** ((this.#turn.nowMs() - this.#loweredMs) / DOUBLING_MS));
+  }
+
+  get #hasRoom(): boolean {
+    return this.#bytes < this.#lowered || this.#bytes < this.#bound;
+  }
+
+  #schedule(): void {
+    if (this.#waiting.size === 0 || this.#isScheduled || !this.#hasRoom) return;
+    this.#isScheduled = true;
+    this.#clock.endOfTurn(this.#resume);
+  }
+
+  readonly #resume = (): void => {
+    this.#isScheduled = false;
+    for (const writer of [...this.#waiting]) {
+      if (!this.#hasRoom) break;
+      if (!this.#waiting.delete(writer)) continue;
+      this.#resumed = writer;
+      writer.resumeWrites();
+    }
+    this.#resumed = undefined;
+    this.#schedule();
+  };
+}
