@@ -3,7 +3,7 @@ import type { Mutation } from "../../protocol/log/mutations.ts";
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
 import type { Transaction } from "./transaction.ts";
-import type { WorkMeter } from "./work-meter.ts";
+import type { Work, WorkMeter } from "./work-meter.ts";
 
 /** Executes Redis commands for a shard, which does not know their syntax or their replies. */
 export interface CommandRunner {
@@ -19,7 +19,7 @@ export interface CommandRunner {
     trial?: Trial,
   ): Uint8Array | ErrorResponse;
   /** The keys that the commands name, and the watched keys with their tokens. */
-  declaredKeys(request: Call | Query, work: WorkMeter): readonly DeclaredKey[];
+  declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[];
   /** The blocked clients. */
   readonly waiters: WriteListener;
 }

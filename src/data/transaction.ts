@@ -167,11 +167,19 @@ export interface ShardScope {
   /** Throws `DataError` (BLOCKED) if a transaction across groups has locked the key. */
   expectUnlocked(shard: ShardId, key: Uint8Array): void;
 
-  /** Whether `takeObstacle` can return anything in this transaction. */
+  /** Whether a step of this transaction can meet a lock or a key of another group. */
   readonly mayMeetObstacle: boolean;
+  /** Whether the request may run again after its data was fetched from the disk. */
+  readonly mayMiss: boolean;
+  /** Whether lookups have missed the page cache lately, on any shard of the node. */
+  readonly isCold: boolean;
+  /** How many lookups of the current step have needed data from the disk. Each has thrown `DataError`, and is an obstacle. */
+  readonly misses: number;
+  /** Sets whether the following lookups miss instead of waiting for the disk. They wait at first, and always without `mayMiss`. */
+  allowMisses(allows: boolean): void;
   /**
-   * The error of the first lock or key of another group that a step has met since the last call. A script or a MULTI block may continue
-   * after that error, but the step must be rolled back. It runs again after the lock is released, or at the coordinator.
+   * The error of the first lock, key of another group or miss that a step has met since the last call. A script or a MULTI block may continue
+   * after that error, but the step must be rolled back. It runs again after the lock is released, after the fetch, or at the coordinator.
    */
   takeObstacle(): ErrorResponse | undefined;
 }

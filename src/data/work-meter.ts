@@ -151,6 +151,11 @@ export class WorkMeter implements Work {
     if (this.#bytes >= BYTES_PER_CHECK) this.check();
   }
 
+  /** Makes the next `charge` read the clock, because something has taken time that no charge accounts for. */
+  checkSoon(): void {
+    this.#bytes = BYTES_PER_CHECK;
+  }
+
   hold(bytes: number): void {
     const current = this.#current;
     if (current === undefined) return;

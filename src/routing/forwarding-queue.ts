@@ -306,8 +306,9 @@ export class ForwardingQueue {
         // Only a limit that this node has set is renewed by a retry.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // The caller could not retry this write safely.
-        return pending.mayHaveHappened;
+        // The caller could not retry this write safely, or it is a Redis client, which does not retry. Several nodes together may fill
+        // the queue of a leader, although each bounds its own writes.
+        return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
         return pending.isRepeatable;

@@ -184,11 +184,6 @@ export class RaftMode implements Mode {
       sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
     } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {
       replica.writeForBatch(request, sink, requestId, this.#turn.nowMs());
-    } else if (host.isOverwhelmed) {
-      sink.reply(
-        requestId,
-        errorResponse("OVERLOADED", "this node's disk is behind with its work; try again later"),
-      );
     } else if (request.kind !== "openSession" && !isSoundStamp(request.stamp)) {
       sink.reply(
         requestId,

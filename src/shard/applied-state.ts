@@ -1,4 +1,5 @@
 import type { LogIndex, Term } from "../../protocol/ids.ts";
+import type { LogCommand } from "../../protocol/log/log-command.ts";
 import { decodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
 import type { Entry } from "../../protocol/peer/peer-messages.ts";
 import { broken } from "../lib/assert.ts";
@@ -56,15 +57,15 @@ export class AppliedState {
     return this.#membership;
   }
 
-  /** Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. */
-  apply(entry: Entry, proposal: Proposal | undefined, nowMs: number): void {
+  /** Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. `commands`: if they are decoded already. */
+  apply(entry: Entry, proposal: Proposal | undefined, nowMs: number, commands?: readonly LogCommand[]): void {
     const { group, buffers, machine } = this.#deps;
     if (entry.index !== this.#index + 1) {
       broken(`group ${group}: cannot apply entry ${entry.index} after entry ${this.#index}`);
     }
     if (entry.kind === "commands") {
       const { reader } = buffers;
-      reader.open(entry.data, proposal?.commands);
+      reader.open(entry.data, commands);
       // A new leader's clock may be behind, and it may have stamped entries before it had applied the old leader's
       // last ones.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);

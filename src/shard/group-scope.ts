@@ -6,6 +6,8 @@ import { hasShard, type ShardRange, shardsIn, widthOf } from "../../protocol/sha
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
 import type { ShardScope } from "../data/transaction.ts";
+import type { DiskReads } from "../storage/table/disk-reads.ts";
+import { ON_DISK } from "./disk/parked.ts";
 import { LOCKED, type LockTable } from "./locks/lock-table.ts";
 import { MARK_KEY, MARK_KEYSPACE } from "./state/import-mark.ts";
 
@@ -22,6 +24,9 @@ interface Group {
   readonly shards: ShardRange;
   /** Set for the coordinator, whose shards are those of all groups. */
   readonly spansGroups?: true;
+  readonly disk?: DiskReads | undefined;
+  /** See `GroupData.onMiss`. */
+  onMiss?: { missed(): Error } | undefined;
 }
 
 /** Released clients retry UNAVAILABLE with the same stamp. They would not retry a new error code. */
@@ -40,12 +45,19 @@ const SEVERAL_SHARDS = errorResponse(
 );
 /** A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first ones are ordinary errors. */
 const OBSTACLES_MAX = 100;
+/** A script that has caught this many misses waits for the disk for the rest of its run, because it may repeat a command until it succeeds. */
+const MISSES_MAX = 256;
+const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 
 /** Decides which shards and keys the transactions of a group may use. See `ShardScope`. */
 export class GroupScope implements ShardScope {
   home: ShardId;
   /** Whether the transaction has done something that would need the coordinator after a split. */
   needsPin = false;
+  mayMiss = false;
+  misses = 0;
+  /** Whether any step of the transaction has missed. */
+  hasMissed = false;
   readonly #group: Group;
   #layout: KeyLayout | undefined;
   #clusterShards = 0;
@@ -70,6 +82,8 @@ export class GroupScope implements ShardScope {
   begin(home: ShardId, keyspace: KeyspaceId | undefined, layout: KeyLayout | undefined): void {
     this.home = home;
     this.needsPin = false;
+    this.mayMiss = false;
+    this.hasMissed = false;
     this.#stepShard = home;
     this.#lastKey = undefined;
     this.#layout = layout;
@@ -113,7 +127,24 @@ export class GroupScope implements ShardScope {
     const obstacle = this.#obstacle;
     this.#obstacle = undefined;
     this.#obstacles = 0;
+    this.misses = 0;
     return obstacle;
+  }
+
+  get isCold(): boolean {
+    return this.#group.disk?.isCold === true;
+  }
+
+  allowMisses(allows: boolean): void {
+    if (this.mayMiss) this.#group.onMiss = allows ? this : undefined;
+  }
+
+  /** See `GroupData.onMiss`. */
+  missed(): Error {
+    this.#obstacle ??= ON_DISK;
+    this.hasMissed = true;
+    if (++this.misses >= MISSES_MAX) this.allowMisses(false);
+    return MISSED;
   }
 
   confine(shard: ShardId | undefined): void {

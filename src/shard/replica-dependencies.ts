@@ -2,6 +2,7 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { DiskReads } from "../storage/table/disk-reads.ts";
 import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
@@ -14,6 +15,7 @@ import type { StreamBudget } from "./snapshot/stream-budget.ts";
 import type { StateMachine } from "./state/state-machine.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import type { Executor } from "./write/executor.ts";
+import type { WritePacer } from "./write-pacer.ts";
 
 export interface ReplicaDependencies {
   readonly self: NodeId;
@@ -23,6 +25,8 @@ export interface ReplicaDependencies {
   /** Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are off. */
   readonly pauses?: Pick<PauseDetector, "check"> | undefined;
   readonly logStore: LogStore;
+  /** Without it, all reads wait for the disk. */
+  readonly disk?: DiskReads | undefined;
   readonly machine: StateMachine;
   /** Executes writes while this node leads; `undefined` for the system group, which takes none. */
   readonly executor: Executor | undefined;
@@ -30,6 +34,8 @@ export interface ReplicaDependencies {
   readonly legacy?: LegacyExecutor | undefined;
   /** Shared by all replicas. */
   readonly budget: TurnBudget;
+  /** Shared by all replicas. Without it, writes are never held back. */
+  readonly pacer?: Pick<WritePacer, "isHolding"> | undefined;
   /** Answers reads. */
   readonly reader: Pick<GroupReader, "read" | "takePin" | "prepareScan">;
   /** The replica's data in the engine; `undefined` for the system group. */

@@ -339,14 +339,16 @@ test("the log in memory is bounded", async () => {
   const entryAt = (index: number) =>
     ({ index: logIndex(index), term: term(1), kind: "commands", data }) as const;
   n1.logStore.append(groupId(9), undefined, [entryAt(1)]);
-  expect(n1.host.isOverwhelmed).toBe(false);
+  n1.host.pacer.update();
+  expect(n1.host.pacer.isHolding).toBe(false);
   n1.logStore.append(groupId(9), undefined, [entryAt(2)]);
-  expect(n1.host.isOverwhelmed).toBe(true);
+  n1.host.pacer.update();
+  expect(n1.host.pacer.isHolding).toBe(true);
   expect(used(n1, "unsyncedLog")).toBeGreaterThanOrEqual(2 * data.length);
-  // The next write flushes it.
+  // A write waits for the flush, and is not refused.
   const written = n1.put(1, "k", "v");
   await hosts.clock.until(() => written.answer !== undefined);
-  expect(n1.host.isOverwhelmed).toBe(false);
+  expect(n1.host.pacer.isHolding).toBe(false);
 });
 
 test("a failed sync stops the node, which acknowledges nothing after it", async () => {

@@ -41,6 +41,7 @@ import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
 import type { ApplyBuffer } from "./state/apply-buffer.ts";
 import { TurnBudget } from "./turn-budget.ts";
+import { WritePacer } from "./write-pacer.ts";
 
 export interface HostTimings extends LogFlusherOptions {
   /** A quiescent group considers its leader dead once the leader's node has been silent for this long. */
@@ -108,6 +109,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** The time for Redis commands in a turn: once for writes, and once for reads. */
   readonly budget: TurnBudget;
   readonly history: LogHistory;
+  readonly pacer: WritePacer;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Replica>();
   /** The same replicas by group: the system group comes first. */
@@ -151,7 +153,23 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       env.clock,
       new WorkMeter(env.clock, deps.workLimits, () => this.keepAlive()),
     );
+    if (engine.disk !== undefined) {
+      engine.disk.onBlocked = () => {
+        this.budget.work.checkSoon();
+        this.keepAlive();
+      };
+    }
     this.history = new LogHistory({ ms: deps.historyMs, bytes: deps.logBytesMax });
+    this.pacer = new WritePacer({
+      clock: env.clock,
+      engine,
+      // A node with a full disk refuses writes instead.
+      mustStop: () => this.#isOverwhelmed && this.readOnlyReason === undefined,
+      timer: (delayMs, callback) => this.#timer(delayMs, callback),
+      resume: () => {
+        for (const replica of this.#active) replica.resumeWrites();
+      },
+    });
     this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
@@ -301,9 +319,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Whether the disk is so far behind, with the log or with compactions, that this node must accept no more writes.
+   * Whether the disk is so far behind, with the log or with compactions, that this node must take no more entries.
    */
-  get isOverwhelmed(): boolean {
+  get #isOverwhelmed(): boolean {
     const { engine, logStore } = this.#deps;
     return engine.pressure === "stop" || logStore.gatheredBytes >= GATHERED_BYTES_MAX;
   }
@@ -343,7 +361,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       return;
     }
     const hasEntries = message.kind === "append" && message.entries.length > 0;
-    if (hasEntries && (this.#flusher.diskFull !== undefined || this.isOverwhelmed)) {
+    if (hasEntries && (this.#flusher.diskFull !== undefined || this.#isOverwhelmed)) {
       replica.refuse(message, sentMs);
     } else replica.receive(message, sentMs);
   }
@@ -441,6 +459,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     // Seal only here, where the memtable holds exactly the entries that the groups report as applied. A restart replays the log from that
     // index.
     engine.sealIfFull(buffer.heldBytes);
+    this.pacer.update();
   }
 
   /**
@@ -510,6 +529,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#tickedAtMs = nowMs;
     const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
     const mayTakePart = this.#deps.mayTakePart();
+    this.pacer.update();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
       // Queued writes may have waited for `isTimeSettled`, and no event reports that it has changed.
@@ -522,7 +542,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
-    if (mayTakePart && this.readOnlyReason === undefined && !this.isOverwhelmed)
+    if (mayTakePart && this.readOnlyReason === undefined && !this.#isOverwhelmed)
       for (const replica of this.#replicas) replica.expireKeys();
     this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);

@@ -65,7 +65,9 @@ import {
 } from "../raft/configuration.ts";
 import type { HardState, LogReader, Output, RaftCore, RaftStatus } from "../raft/types.ts";
 import { AppliedState } from "./applied-state.ts";
+import { ApplyLookAhead } from "./disk/apply-look-ahead.ts";
 import type { GroupMeta } from "./group-meta.ts";
+import { HeldAcks } from "./held-acks.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
 import { MemberChanges } from "./member-changes.ts";
@@ -103,6 +105,8 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 const NO_ENTRIES: readonly Entry[] = [];
 /** A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of values. */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
+/** A follower withholds its acknowledgements while more bytes of committed entries wait for the disk. */
+const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /** How many election timeouts a deposed leader waits for the outcome of its writes: normally, and while its disk is flushing. */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
@@ -127,13 +131,16 @@ export class Replica {
   readonly #reads: ReadPath;
   readonly #memberChanges: MemberChanges;
   readonly #logWrites = new LogWrites();
+  readonly #acks: HeldAcks;
   readonly #snapshots: SnapshotExchange;
   readonly #installer: SnapshotInstaller;
   /** Only a group of several shards can split. */
   readonly #splitter: Splitter | undefined;
+  /** The system group has none. */
+  readonly #lookAhead: ApplyLookAhead | undefined;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
-  /** Whether the last turn left committed entries unapplied. They wait while the engine is behind. */
+  /** Whether the last turn left committed entries unapplied to bound its work. They wait while the engine is behind. */
   #hasBacklog = false;
   /** Whether the leader has expired keys to delete. */
   #isExpiring = false;
@@ -157,9 +164,15 @@ export class Replica {
     this.#core = core;
     this.#log = log;
     this.#state = new AppliedState(deps, meta);
-    this.#writes = new WriteQueue(deps, core, this.#state);
-    this.#reads = new ReadPath(deps, core, this.#state, this.#writes, (index) => this.#log.term(index));
+    const wake = (): void => deps.wake(this);
+    this.#writes = new WriteQueue(deps, core, this.#state, wake);
+    this.#lookAhead = deps.splits && new ApplyLookAhead(deps.splits.machine.data, deps.buffers.reader, wake);
+    this.#reads = new ReadPath(deps, core, this.#state, this.#writes, (index) => this.#log.term(index), wake);
     this.#memberChanges = new MemberChanges(deps, core, (index) => this.#log.term(index));
+    this.#acks = new HeldAcks(
+      (message) => deps.send(deps.group, message),
+      () => deps.pacer?.isHolding === true || this.#isApplyBehind,
+    );
     this.#snapshots = new SnapshotExchange({
       self: deps.self,
       group: deps.group,
@@ -170,7 +183,7 @@ export class Replica {
       space: deps.space,
       budget: deps.streams,
       head: () => this.#state.snapshotHead(log.term(this.#state.index)!),
-      send: deps.send,
+      send: (_group, message) => this.#acks.send(message),
     });
     this.#installer = new SnapshotInstaller(deps, core, this.#snapshots);
     if (deps.splits !== undefined && widthOf(this.shards) > 1) {
@@ -484,6 +497,7 @@ export class Replica {
   tick(expireBeforeMs: number): void {
     if (this.isLeader) this.#reads.noticePause();
     if (!this.#installer.isInProgress) this.#tickCore();
+    this.#acks.release(this.term);
     this.#writes.expire(expireBeforeMs);
     this.#reads.expire(expireBeforeMs);
     if (this.#snapshots.isSending) this.#tickSnapshots();
@@ -491,6 +505,17 @@ export class Replica {
       this.#core.quiesce();
     }
     if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
+  }
+
+  /** The node's pause has ended; see `WritePacer`. */
+  resumeWrites(): void {
+    this.#acks.release(this.term);
+    if (this.hasQueuedWrites) this.#deps.wake(this);
+  }
+
+  get #isApplyBehind(): boolean {
+    if (!this.#lookAhead?.isWaiting) return false;
+    return this.#unapplied.reduce((bytes, { data }) => bytes + data.length, 0) > UNAPPLIED_BYTES_MAX;
   }
 
   /** To be called with every tick, also while the replica is idle. A leader then deletes the keys that have expired. */
@@ -581,7 +606,7 @@ export class Replica {
   }
 
   get #hasWork(): boolean {
-    return this.hasWaiting || this.#snapshots.isSending || this.#unapplied.length > 0;
+    return this.hasWaiting || this.#snapshots.isSending || this.#unapplied.length > 0 || !this.#acks.isEmpty;
   }
 
   campaign(): void {
@@ -660,16 +685,21 @@ export class Replica {
   /** Applies the entries that the last `advance` found committed, and answers the writes that this node proposed. */
   applyCommitted(nowMs: number): void {
     const committed = this.#unapplied;
-    if (committed.length === 0) return;
+    if (committed.length === 0 || this.#lookAhead?.isWaiting) return;
     const { machine, space } = this.#deps;
     if (this.#hasBacklog && space?.isFull === true) return;
     const limit = (machine.rewrittenBytes ?? 0) + REWRITTEN_BYTES_PER_TURN;
     let count = 0;
-    while (count < committed.length && (machine.rewrittenBytes ?? 0) < limit)
-      this.#apply(committed[count++]!, nowMs);
-    this.#hasBacklog = count < committed.length;
-    this.#unapplied = this.#hasBacklog ? committed.slice(count) : NO_ENTRIES;
+    for (; count < committed.length && (machine.rewrittenBytes ?? 0) < limit; count++) {
+      const entry = committed[count]!;
+      const proposed = this.#writes.commandsOf(entry.index, entry.term);
+      if (this.#lookAhead?.isReady(committed, count, proposed) === false) break;
+      this.#apply(entry, nowMs, this.#lookAhead?.takeCommands());
+    }
+    this.#hasBacklog = count < committed.length && !this.#lookAhead?.isWaiting;
+    this.#unapplied = count < committed.length ? committed.slice(count) : NO_ENTRIES;
     this.#writes.applied();
+    this.#acks.release(this.term);
     this.#splitter?.pending.applied(this.#state.index);
     if (
       this.#hasBacklog ||
@@ -705,7 +735,7 @@ export class Replica {
     const write = this.#logWrites.flushEnded();
     if (write === undefined) return;
     if (write.lastTerm !== undefined) this.#core.persisted(write.lastIndex, write.lastTerm);
-    for (const message of write.messages) this.#deps.send(this.group, message);
+    for (const message of write.messages) this.#acks.send(message);
     if (this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
     if (this.#core.hasOutput || this.#installer.isInProgress) this.#deps.wake(this);
   }
@@ -865,7 +895,7 @@ export class Replica {
    * `messagesAfterSync`, such as votes and acknowledgements, are held until the log writes before them are durable.
    */
   #handle(output: Output): void {
-    const { logStore, send } = this.#deps;
+    const { logStore } = this.#deps;
     if (output.hardState !== undefined || output.entries.length > 0) {
       logStore.append(this.group, output.hardState, output.entries);
       this.#logWrites.add(output.entries);
@@ -874,7 +904,7 @@ export class Replica {
     for (const message of output.messages) this.#send(message);
     const { messagesAfterSync } = output;
     if (messagesAfterSync.length > 0 && !this.#logWrites.hold(messagesAfterSync)) {
-      for (const message of messagesAfterSync) send(this.group, message);
+      for (const message of messagesAfterSync) this.#acks.send(message);
     }
     // Snapshots begin here, before this turn's entries are applied: now the engine matches the applied index exactly.
     for (const { to } of output.snapshots) this.#snapshots.begin(to, this.#core.term);
@@ -888,8 +918,8 @@ export class Replica {
     this.#deps.send(this.group, isDated ? this.#reads.withAge(message) : message);
   }
 
-  #apply(entry: Entry, nowMs: number): void {
-    this.#state.apply(entry, this.#writes.proposalOf(entry.index, entry.term), nowMs);
+  #apply(entry: Entry, nowMs: number, commands: readonly LogCommand[] | undefined): void {
+    this.#state.apply(entry, this.#writes.proposalOf(entry.index, entry.term), nowMs, commands);
     // A removed member gets no further entries, so it never learns what became of its later proposals.
     if (entry.kind === "config" && !isMember(this.#state.membership.configuration, this.#deps.self)) {
       this.#writes.leadershipLost();

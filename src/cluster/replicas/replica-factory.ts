@@ -151,10 +151,13 @@ export class ReplicaFactory {
         clock: this.#deps.clock,
         pauses: this.#deps.pauses,
         logStore,
+        disk: engine.disk,
         ...(machine === undefined
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
         budget: host.budget,
+        // The system group writes little, and the cluster must be able to move load away from a slow node.
+        pacer: machine && host.pacer,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,
         flushEngine: () => engine.flush(),

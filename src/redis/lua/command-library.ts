@@ -13,6 +13,8 @@ export interface ScriptCaller {
   call(args: readonly Uint8Array[], reply: Reply, isReadOnly: boolean): string | undefined;
   /** Whether the user may run a command; `undefined`: there is no such command. */
   mayRun(args: readonly Uint8Array[]): boolean | undefined;
+  /** Called before a tentative call of a function whose variables are too large for a copy. */
+  cannotUndo?(): void;
 }
 
 /** The state of the script that is running. */

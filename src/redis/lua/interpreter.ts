@@ -162,8 +162,9 @@ export class LuaInterpreter {
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
-    if (registered !== undefined && run.discardRisk !== undefined)
-      this.#saved.save(run.script.sha, reference, run.discardRisk);
+    const isTentative = registered !== undefined && run.discardRisk !== undefined;
+    if (isTentative && !this.#saved.save(run.script.sha, reference, run.discardRisk))
+      run.caller.cannotUndo?.();
     this.#setArguments(registered === undefined ? run : undefined);
     module.lua_rawgeti(state, REGISTRY, this.#run);
     module.lua_rawgeti(state, REGISTRY, reference);

@@ -31,9 +31,9 @@ export class SavedVariables {
     return this.#called.size === 0;
   }
 
-  /** Precedes a call of the function with this index in the registry. */
-  save(library: string, reference: number, risk: DiscardRisk): void {
-    if (this.#called.get(library) === false) return;
+  /** Precedes a call of the function with this index in the registry. Returns whether the copy is complete. */
+  save(library: string, reference: number, risk: DiscardRisk): boolean {
+    if (this.#called.get(library) === false) return false;
     const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
     if (callsLeft > 0) this.#waryCallsLeft.set(library, callsLeft - 1);
     const valuesMax = VALUES_MAX[callsLeft > 0 ? "high" : risk];
@@ -46,6 +46,7 @@ export class SavedVariables {
     this.#called.set(library, isComplete);
     if (isComplete) this.#uncopied.delete(reference);
     else this.#uncopied.add(reference);
+    return isComplete;
   }
 
   /**

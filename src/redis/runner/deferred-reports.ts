@@ -1,34 +1,56 @@
 import type { Random } from "../../lib/prng.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 
+/** A report may hold the arguments of a command, and a script may call millions of commands. */
+const REPORTS_MAX = 16_384;
+
 /**
  * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of making them, so that
- * statistics, MONITOR, `keymiss` events and the ACL log see each step once.
+ * statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step has very many reports, it calls `makeFinal`, and makes
+ * them at once if that returns `true`.
  */
 export function withDeferredReports(
   node: RunnerDependencies,
   reports: (() => void)[],
   random: Random,
+  makeFinal?: () => boolean,
 ): RunnerDependencies {
   const { access, statistics, keyEvents } = node;
+  const defer = (report: () => void): void => {
+    if (reports.push(report) < REPORTS_MAX || !makeFinal?.()) return;
+    for (const deferred of reports.splice(0)) deferred();
+  };
+  // The lookups of an MGET share one report.
+  let lookups: { readonly report: () => void; readonly results: boolean[] } | undefined;
+  const lookedUp = (exists: boolean): void => {
+    if (lookups !== undefined && reports.at(-1) === lookups.report) {
+      lookups.results.push(exists);
+      return;
+    }
+    const results = [exists];
+    const report = (): void => {
+      for (const result of results) statistics.lookedUp(result);
+    };
+    lookups = { report, results };
+    defer(report);
+  };
   return {
     ...node,
     random,
     access: {
       isOpen: access.isOpen,
       permissionsOf: (user) => access.permissionsOf(user),
-      note: (denial) => reports.push(() => access.note(denial)),
+      note: (denial) => defer(() => access.note(denial)),
     },
     statistics: {
-      count: (name, microseconds, hasFailed) =>
-        reports.push(() => statistics.count(name, microseconds, hasFailed)),
-      countError: (text) => reports.push(() => statistics.countError(text)),
-      lookedUp: (exists) => reports.push(() => statistics.lookedUp(exists)),
+      count: (name, microseconds, hasFailed) => defer(() => statistics.count(name, microseconds, hasFailed)),
+      countError: (text) => defer(() => statistics.countError(text)),
+      lookedUp,
     },
     keyEvents: {
       wantsMisses: keyEvents.wantsMisses,
-      happened: (keyspace, key, name) => reports.push(() => keyEvents.happened(keyspace, key, name)),
+      happened: (keyspace, key, name) => defer(() => keyEvents.happened(keyspace, key, name)),
     },
-    monitor: (command, args, database) => reports.push(() => node.monitor(command, args, database)),
+    monitor: (command, args, database) => defer(() => node.monitor(command, args, database)),
   };
 }

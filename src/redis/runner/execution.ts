@@ -2,7 +2,7 @@ import type { Pipeline, PublishedMessage, Ticket } from "../../../protocol/clien
 import { callerOf } from "../../../protocol/client/caller.ts";
 import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Call, ClientResponse, Query } from "../../../protocol/messages.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
@@ -43,6 +43,8 @@ const NEWER_COMMAND = "the node that leads the keys runs an earlier version, whi
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+/** No client sees it, because the step runs again. */
+const NOT_FETCHED = "ERR an earlier command of the transaction waits for the disk";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
@@ -210,10 +212,25 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   runScript({ script, functionName, keys, argv, isRead }: Omit<ScriptRun, "caller">): void {
-    this.#lua.run(
-      { script, functionName, keys, argv, isRead, discardRisk: this.discardRisk, caller: this },
-      this.output,
-    );
+    const { scope } = this.#transaction;
+    let { discardRisk } = this;
+    if (functionName !== undefined && scope.mayMiss) {
+      // A function may change the variables of its library, and a copy of them is expensive. So it usually waits for the disk, unless
+      // lookups have missed lately. Its declared keys are then fetched before it starts.
+      if (scope.isCold) for (const key of keys) this.#fetch(key);
+      if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
+      if (scope.isCold) discardRisk ??= "low";
+      if (discardRisk === undefined) scope.allowMisses(false);
+    }
+    this.#lua.run({ script, functionName, keys, argv, isRead, discardRisk, caller: this }, this.output);
+  }
+
+  cannotUndo(): void {
+    this.#transaction.scope.allowMisses(false);
+  }
+
+  #fetch(key: Uint8Array): void {
+    if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
   }
 
   shards(): readonly ShardId[] {
@@ -306,6 +323,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
+      // A miss may interrupt a write halfway. The step will be discarded, but its later commands must not see a broken collection.
+      if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
       throw error;

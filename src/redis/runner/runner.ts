@@ -8,8 +8,8 @@
  * 1. `enterStep` checks that the group holds the keys.
  * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within the limits of work.
  * 3. If the step exceeds a limit, the runner rolls it back and replies with an error. The other steps keep their writes.
- * 4. If the step meets a lock or a key of another group, the runner rolls it back and ends the pipeline before it. If it is the first step,
- *    the request fails with that obstacle: the shard then waits for the lock, or the client's node sends the step to the coordinator.
+ * 4. If the step meets a lock, a key of another group or data that is not in memory, the runner rolls it back and ends the pipeline before it. If it is the first step,
+ *    the request fails with that obstacle: the shard then waits for the lock or the disk, or the client's node sends the step to the coordinator.
  *
  * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner never waits: a blocking command
  * is registered with `Waiters`, a long read is kept in `PausedReads`, and both continue with a new request.
@@ -34,7 +34,7 @@ import { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { CommandRunner, DeclaredKey, Trial } from "../../data/command-runner.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { ShardScope, Transaction } from "../../data/transaction.ts";
-import type { WorkMeter } from "../../data/work-meter.ts";
+import type { Work, WorkMeter } from "../../data/work-meter.ts";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import { ignoresValues } from "../command.ts";
@@ -63,6 +63,8 @@ const COORDINATED_PIPELINE_MS_MAX = 50;
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
+/** A MULTI block continues after a miss, so that the pages of its commands are fetched together, up to this many. */
+const MULTI_MISSES_MAX = 128;
 const MUST_DIVIDE = errorResponse(
   "CROSS_SHARD",
   "the keys of the first command belong to several groups; nothing was done",
@@ -122,7 +124,7 @@ export class RedisRunner implements CommandRunner {
     return error ?? result.view();
   }
 
-  declaredKeys(request: Call | Query, work: WorkMeter): readonly DeclaredKey[] {
+  declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[] {
     const steps = request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
     const declared: DeclaredKey[] = [];
     for (const step of steps) {
@@ -198,7 +200,12 @@ export class RedisRunner implements CommandRunner {
         const heldBefore = heldBytes;
         heldBytes = work.measure(() => {
           work.hold(heldBefore);
-          this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+          scope.allowMisses(true);
+          try {
+            this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+          } finally {
+            scope.allowMisses(false);
+          }
           return execution.paused === undefined ? 0 : work.heldBytes;
         });
         if (heldBytes > heldBefore && !mayLeave) this.#paused.admit(heldBytes);
@@ -256,7 +263,7 @@ export class RedisRunner implements CommandRunner {
 
   /**
    * The dependencies for the steps, with deferred reports if a step may run again. A single command in a group needs no deferral, because
-   * it meets its obstacles before it reports anything. That keeps the most frequent request cheap.
+   * it meets its obstacles before it reports anything, unless it reads several keys from the disk. That keeps the most frequent request cheap.
    */
   #nodeFor(steps: readonly Step[], scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
     if (trial !== undefined) {
@@ -264,10 +271,20 @@ export class RedisRunner implements CommandRunner {
       const replayed = { nowMs: () => clock.nowMs(), timer: clock.timer.bind(clock), wallMs: trial.wallMs };
       return { ...withDeferredReports(this.#node, this.#reports, trial.random), clock: replayed };
     }
-    const mayRepeat =
-      scope.mayMeetObstacle &&
-      steps.some((step) => isMultiBlock(step) || commandOf(this.#node, step)?.isScript);
-    return mayRepeat ? withDeferredReports(this.#node, this.#reports, this.#random) : this.#node;
+    if (!scope.mayMeetObstacle && !scope.mayMiss) return this.#node;
+    const mayRepeat = steps.some((step) => {
+      if (isMultiBlock(step)) return true;
+      const command = commandOf(this.#node, step);
+      return command?.isScript || (command?.isRead && command.hasSeveralKeys && step.length > 2);
+    });
+    if (!mayRepeat) return this.#node;
+    // A very long step waits for the disk instead of holding its reports in memory.
+    const isFinal = (): boolean => {
+      if (scope.mayMeetObstacle || scope.misses > 0) return false;
+      scope.allowMisses(false);
+      return true;
+    };
+    return withDeferredReports(this.#node, this.#reports, this.#random, isFinal);
   }
 
   #block(
@@ -321,7 +338,10 @@ export class RedisRunner implements CommandRunner {
     if (!isMultiBlock(step)) execution.run(step, undefined, pauseBytes);
     else if (step.watched.every(({ key, token }) => transaction.isUnchanged(key, fromUtf8(token)))) {
       this.#writer.arrayHeader(step.commands.length);
-      for (const args of step.commands) execution.run(args, "multi");
+      for (const args of step.commands) {
+        execution.run(args, "multi");
+        if (transaction.scope.misses >= MULTI_MISSES_MAX) break;
+      }
     } else this.#writer.nullArray();
     const failure = execution.endStep();
     if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);

@@ -122,7 +122,9 @@ function list(
     );
     while (iterator.next()) {
       const key = iterator.keyBytes.slice(iterator.keyStart + prefixBytesOf(keyspace), iterator.keyEnd);
-      if (keys++ === PAGE_KEYS_MAX || writer.length >= deps.feedSizes.pageBytes) return { shard, key };
+      const yields = keys > 0 && iterator.shouldYield;
+      if (keys++ === PAGE_KEYS_MAX || yields || writer.length >= deps.feedSizes.pageBytes)
+        return { shard, key };
       if (!hasExpired(endOf(iterator), logMs)) encodeKey(writer, key, iterator, now);
       last = key;
     }

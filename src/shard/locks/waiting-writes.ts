@@ -1,9 +1,8 @@
 import { type LocalCall, pipelineOf } from "../../../protocol/client/local-pipeline.ts";
-import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
 import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { RequestStats } from "../request-stats.ts";
-import type { GroupWrite } from "../write/group-write.ts";
+import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
 import { LockWaits, type WaitingRequest } from "./lock-waits.ts";
 
 interface Write extends WaitingRequest {
@@ -12,7 +11,6 @@ interface Write extends WaitingRequest {
 
 /** The client of a blocking command that has waited for this long may have left. */
 const STALE_MS = 100;
-const NO_KEYS: readonly Uint8Array[] = [];
 
 /**
  * The writes that wait for locks.
@@ -42,7 +40,7 @@ export class WaitingWrites<Queued extends Write> {
     if (this.count === 0 || (this.#names.size === 0 && !this.#hasClear)) return false;
     return (
       request.kind === "clear" ||
-      keysOf(request).some((key) => this.#hasClear || this.#names.has(nameOfBytes(key)))
+      nativeKeysOf(request).some((key) => this.#hasClear || this.#names.has(nameOfBytes(key)))
     );
   }
 
@@ -52,7 +50,7 @@ export class WaitingWrites<Queued extends Write> {
       this.#hasClear = false;
     }
     if (!this.#waits.add(write)) return;
-    const keys = keysOf(write.request);
+    const keys = nativeKeysOf(write.request);
     if (keys.length > 1) for (const key of keys) this.#names.add(nameOfBytes(key));
     this.#hasClear ||= write.request.kind === "clear";
   }
@@ -78,11 +76,4 @@ export class WaitingWrites<Queued extends Write> {
 export function withoutPop<Request extends LocalCall>(call: Request): Request {
   if (!call.isPipeline || pipelineOf(call).ticket === undefined) return call;
   return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
-}
-
-/** The keys of a native write. */
-function keysOf(request: GroupWrite): readonly Uint8Array[] {
-  if (request.kind === "batch") return request.entries.map(({ key }) => key);
-  if (request.kind === "transaction") return itemsOf(request).map(({ key }) => key);
-  return request.kind !== "call" && "key" in request ? [request.key] : NO_KEYS;
 }

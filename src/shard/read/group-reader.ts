@@ -10,6 +10,9 @@ import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import { endOf } from "../../data/field-expiry.ts";
 import { executeRead } from "../../data/requests.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
+import { ON_DISK } from "../disk/parked.ts";
+import { prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import type { FeedSizes } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
 import type { KeyLayout } from "../group-scope.ts";
@@ -18,6 +21,7 @@ import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { readUnlocked } from "../locks/unlocked-read.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
+import { Overlay } from "../write/overlay.ts";
 import { MergedScans } from "./merged-scans.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
@@ -60,7 +64,8 @@ export class GroupReader {
   /**
    * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry first, either to advance the log
    * time past a key that has expired by the clock, or with the command of `takePin`. `LOCKED`: the read must wait until locks are released. A stale
-   * read ignores them. `deletedKeysMax`: see `readScanPage`.
+   * read ignores them. `ON_DISK`, only with `mayMiss`: it must run again after the fetches of `DiskReads.takeWait`. `deletedKeysMax`: see
+   * `readScanPage`.
    */
   read(
     home: ShardId,
@@ -68,11 +73,15 @@ export class GroupReader {
     ageMs: number,
     time: Readonly<ReadTime>,
     deletedKeysMax = Number.POSITIVE_INFINITY,
+    mayMiss = false,
   ): ClientResponse | undefined {
     const { machine, snapshots } = this.#deps;
     if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
     if (machine.activeRestore !== undefined) return RESTORING;
-    if (request.kind === "readKeys") return readUnlocked(machine, request, time);
+    if (request.kind === "readKeys") {
+      if (mayMiss) prefetchNeeds(machine.data, new Overlay(machine.data), request.needs);
+      return machine.data.disk?.hasMissed ? ON_DISK : readUnlocked(machine, request, time);
+    }
     const locks = machine.locks.isEmpty || isStale(request) ? undefined : machine.locks;
     if (
       locks !== undefined &&
@@ -97,8 +106,8 @@ export class GroupReader {
           ? undefined
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
       case "query":
-        response = this.#runCommands(home, request, ageMs, time, locks);
-        if (response === LOCKED) return LOCKED;
+        response = this.#runCommands(home, request, ageMs, time, locks, mayMiss);
+        if (response === LOCKED || response === ON_DISK) return response;
         if (transaction.scope.needsPin && !machine.isPinned) {
           if (request.consistency === "stale") return NEEDS_LEADER;
           this.#pin = machine.pinCommand;
@@ -108,11 +117,15 @@ export class GroupReader {
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
         transaction.scope.respect(locks);
+        transaction.scope.mayMiss = mayMiss;
+        transaction.scope.allowMisses(true);
         try {
           response = executeRead(transaction, request, ageMs);
         } catch (error) {
           if (!(error instanceof DataError)) throw error;
           response = transaction.scope.takeObstacle() ?? error.response;
+        } finally {
+          transaction.scope.allowMisses(false);
         }
     }
     return transaction.metOverdueKey ? undefined : response;
@@ -145,11 +158,16 @@ export class GroupReader {
     ageMs: number,
     time: Readonly<ReadTime>,
     locks: LockTable | undefined,
+    mayMiss: boolean,
   ): ClientResponse {
-    const { runner, layout, budget } = this.#deps;
+    const { runner, layout, budget, machine } = this.#deps;
+    const { scope } = this.#transaction;
     this.#transaction.begin(home, request.keyspace, time, layout, Number.POSITIVE_INFINITY);
-    this.#transaction.scope.respect(locks);
+    scope.respect(locks);
+    scope.mayMiss = mayMiss;
     const reply = budget.run(runner, request, this.#transaction);
+    if (scope.hasMissed)
+      prefetchKeys(machine.data, scope, request.keyspace, runner.declaredKeys(request, UNMETERED));
     return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
   }
 

@@ -83,9 +83,9 @@ function merge(
   const page = new PageBuilder(scan, prefixBytes, logMs, skipsMax);
   for (let first = heap.top; first !== undefined; first = heap.top) {
     if (page.skips(first)) {
-      if (page.isExhausted) return page.finish(true);
+      if (page.isExhausted(first)) return page.finish(true);
     } else {
-      if (page.isFull) return page.finish(true);
+      if (page.isFull(first)) return page.finish(true);
       if (hasExpired(endOf(first), overdueMs)) return undefined;
       page.add(first);
     }

@@ -57,7 +57,14 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     stats: new RequestStats(),
     log: new MemoryLog(),
   };
-  const reads = new ReadPath(deps, core, state, { timeMs: clockMs, wallMs: clockMs }, () => term(1));
+  const reads = new ReadPath(
+    deps,
+    core,
+    state,
+    { timeMs: clockMs, wallMs: clockMs },
+    () => term(1),
+    () => {},
+  );
   const answers: ClientResponse[] = [];
   reads.add(shardId(0), SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
   reads.submit();

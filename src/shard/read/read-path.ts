@@ -20,7 +20,9 @@ import {
 import { failureResponse } from "../../net/request-failure.ts";
 import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
+import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import type { AppliedState } from "../applied-state.ts";
+import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { LockWaits, lockDeadlineOf, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
@@ -32,7 +34,7 @@ import { Staleness } from "./staleness.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget" | "machine"
+  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
 >;
 
 /** A read of one key that never takes long, unless the value is long. */
@@ -58,6 +60,10 @@ interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
 }
 
+interface ParkedRead extends ParkedRequest {
+  readonly ready: PostponedRead;
+}
+
 /** After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted could starve it. */
 const PREPARATIONS_MAX = 256;
 
@@ -78,6 +84,9 @@ export class ReadPath {
   readonly #postponed: PostponedRead[] = [];
   /** `releases`: see `LockTable.releases`. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
+  readonly #parked: Parked<ParkedRead>;
+  /** The fetches of the last run of a read. */
+  #lastWait: DiskWait | undefined;
   readonly #staleness = new Staleness();
   /** On a leader, by member: when it last followed this node in `#followedTerm`. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -94,7 +103,9 @@ export class ReadPath {
     state: AppliedState,
     writes: Pick<WriteQueue, "timeMs" | "wallMs">,
     termOf: (index: LogIndex) => Term | undefined,
+    wake: () => void,
   ) {
+    this.#parked = new Parked(wake);
     this.#termOf = termOf;
     this.#deps = deps;
     this.#core = core;
@@ -104,7 +115,7 @@ export class ReadPath {
 
   /** Reads that wait to be answered. */
   get waiting(): number {
-    return this.#queue.waiting + this.#postponed.length + this.waitingForLocks;
+    return this.#queue.waiting + this.#postponed.length + this.waitingForLocks + this.#parked.count;
   }
 
   get waitingForLocks(): number {
@@ -126,10 +137,11 @@ export class ReadPath {
     this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
   }
 
-  /** The response from what this replica has applied. `undefined`: it is long, or must wait for a lock or for an entry. */
+  /** The response from what this replica has applied. `undefined`: it is long, or must wait for a lock, an entry or the disk. */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
-    if (response === undefined || response === LOCKED || costOf(response) > LONG_BYTES) return undefined;
+    if (response === undefined || response === LOCKED || response === ON_DISK) return undefined;
+    if (costOf(response) > LONG_BYTES) return undefined;
     this.#deps.stats.read(0);
     return response;
   }
@@ -151,10 +163,12 @@ export class ReadPath {
       request.kind === "scan" || request.kind === "query"
         ? undefined
         : this.#read(home, request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
-    if (response === undefined || costOf(response) > LONG_BYTES) {
+    if (response === undefined || response === ON_DISK || costOf(response) > LONG_BYTES) {
       if (!mayWait) return false;
       const read = { home, request, sink, requestId, startedMs: nowMs };
-      this.#postponed.push({ read, checksClockExpiry: false, isStale: true });
+      const ready = { read, checksClockExpiry: false, isStale: true };
+      if (response === ON_DISK) this.#park(ready);
+      else this.#postponed.push(ready);
       return true;
     }
     stats.read(0);
@@ -168,14 +182,19 @@ export class ReadPath {
     request: ReadRequest,
     ageMs: number,
     time: Readonly<ReadTime>,
+    missedRuns = 0,
     deletedKeysMax?: number,
   ): ClientResponse | undefined {
+    const { disk, reader } = this.#deps;
     try {
       // Redis commands may read the time even if no key can expire.
       if (request.kind === "query" && !this.#state.mayExpire) this.#readClock();
-      return this.#deps.reader.read(home, request, ageMs, time, deletedKeysMax);
+      const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
+      return reader.read(home, request, ageMs, time, deletedKeysMax, mayMiss);
     } catch (error) {
       return failureResponse(error, this.#deps.log);
+    } finally {
+      this.#lastWait = disk?.takeWait();
     }
   }
 
@@ -267,6 +286,11 @@ export class ReadPath {
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     this.#serveUnlocked(nowMs, turn, moveLogTime);
+    if (this.#parked.hasReady) {
+      const fetched = this.#parked.takeReady();
+      for (const { ready, missedRuns } of fetched) ready.read.missedRuns = missedRuns;
+      this.#serveAgain(fetched, nowMs, turn, moveLogTime);
+    }
     for (;;) {
       const ready = this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
@@ -287,7 +311,8 @@ export class ReadPath {
     }
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
-    const response = this.#read(read.home, read.request, ageMs, time, SKIPPED_KEYS_PER_TURN);
+    const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, SKIPPED_KEYS_PER_TURN);
+    if (this.#deps.disk?.shouldYield) turn.bytesLeft = 0;
     const request =
       response?.kind === "entries" && read.request.kind === "scan"
         ? continuationOf(read.request, response)
@@ -296,6 +321,8 @@ export class ReadPath {
       this.#serveLater([read], moveLogTime);
     } else if (response === LOCKED) {
       this.#waitForLocks(postponed);
+    } else if (response === ON_DISK) {
+      this.#park(postponed);
     } else if (request !== undefined) {
       turn.bytesLeft = 0;
       this.#postponed.push({ ...postponed, read: { ...read, request } });
@@ -309,14 +336,28 @@ export class ReadPath {
   expire(startedBeforeMs: number): void {
     this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
     this.#locked?.waits.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
+    this.#refuseParked(startedBeforeMs, ON_DISK);
   }
 
   /** Refuses all reads: the replica is removed. */
   close(): void {
     this.#queue.submit(() => undefined, notLeader);
     this.#queue.expire(Number.POSITIVE_INFINITY);
+    this.#refuseParked(Number.POSITIVE_INFINITY, notLeader());
     for (const { read } of this.#postponed.splice(0)) read.sink.reply(read.requestId, notLeader());
     for (const { sink, requestId } of this.#locked?.waits.resume() ?? []) sink.reply(requestId, notLeader());
+  }
+
+  #park(ready: PostponedRead): void {
+    const { startedMs, missedRuns = 0 } = ready.read;
+    this.#parked.add({ ready, startedMs, missedRuns }, this.#lastWait!);
+  }
+
+  #refuseParked(startedBeforeMs: number, response: ClientResponse): void {
+    for (const { ready } of this.#parked.takeOlder(startedBeforeMs)) {
+      this.#deps.stats.errors++;
+      ready.read.sink.reply(ready.read.requestId, response);
+    }
   }
 
   #waitForLocks(ready: PostponedRead): void {
@@ -331,14 +372,24 @@ export class ReadPath {
     this.#locked.waits.add({ sink, requestId, startedMs, ready });
   }
 
-  /** Serves the reads that have met a lock, if any lock was released since. They remain confirmed, even if this node no longer leads. */
+  /** Serves the reads that have met a lock, if any lock was released since. */
   #serveUnlocked(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const locked = this.#locked;
     if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return;
     this.#locked = undefined;
+    this.#serveAgain(locked.waits.resume(), nowMs, turn, moveLogTime);
+  }
+
+  /** Serves reads that have met an obstacle. They remain confirmed, even if this node no longer leads. */
+  #serveAgain(
+    reads: readonly { readonly ready: PostponedRead }[],
+    nowMs: number,
+    turn: ReadTurn,
+    moveLogTime: () => LogIndex | undefined,
+  ): void {
     const late: WaitingRead[] = [];
-    for (const { ready } of locked.waits.resume()) {
-      if (isScan(ready.read.request)) this.#postponed.push(ready);
+    for (const { ready } of reads) {
+      if (ready.isStale || isScan(ready.read.request)) this.#postponed.push(ready);
       else late.push(...(this.#serve([ready.read], ready.checksClockExpiry, nowMs, turn) ?? []));
     }
     if (late.length > 0) this.#serveLater(late, moveLogTime);
@@ -387,7 +438,11 @@ export class ReadPath {
         this.#postponed.push({ read, checksClockExpiry, isStale: false });
         continue;
       }
-      const response = this.#read(read.home, read.request, 0, time);
+      const response = this.#read(read.home, read.request, 0, time, read.missedRuns);
+      if (response === ON_DISK) {
+        this.#park({ read, checksClockExpiry, isStale: false });
+        continue;
+      }
       if (response === undefined) {
         late ??= [];
         late.push(read);

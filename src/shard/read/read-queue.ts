@@ -11,6 +11,8 @@ export interface WaitingRead {
   readonly sink: ReplySink;
   readonly requestId: number;
   readonly startedMs: number;
+  /** How many of its runs have needed data from the disk. */
+  missedRuns?: number;
 }
 
 /**

@@ -41,10 +41,10 @@ export function readScanPage(
   });
   while (iterator.next()) {
     if (page.skips(iterator)) {
-      if (page.isExhausted) return page.finish(true);
+      if (page.isExhausted(iterator)) return page.finish(true);
       continue;
     }
-    if (page.isFull) return page.finish(true);
+    if (page.isFull(iterator)) return page.finish(true);
     if (isOverdue(endOf(iterator))) return undefined;
     page.add(iterator);
   }
@@ -79,13 +79,21 @@ export class PageBuilder {
     this.#skipsLeft = skipsMax;
   }
 
-  get isFull(): boolean {
-    return this.#entries.length === this.#entriesMax || this.#bytes >= PAGE_BYTES_MAX;
+  isFull(source: EngineIterator): boolean {
+    const { length } = this.#entries;
+    return (
+      length === this.#entriesMax || this.#bytes >= PAGE_BYTES_MAX || (length > 0 && this.#yields(source))
+    );
   }
 
   /** Whether the page has skipped as much as it may. */
-  get isExhausted(): boolean {
-    return this.#skipsLeft <= 0;
+  isExhausted(source: EngineIterator): boolean {
+    return this.#skipsLeft <= 0 || this.#yields(source);
+  }
+
+  /** A scan within a transaction has no limit of skips. It cannot continue in a later turn, so a short page would gain nothing. */
+  #yields(source: EngineIterator): boolean {
+    return source.shouldYield === true && this.#skipsLeft !== Number.POSITIVE_INFINITY;
   }
 
   /** Whether the scan leaves the entry out. The engine keeps an expired value with a revision until the leader has logged its deletion. */

@@ -18,7 +18,7 @@ export class RowCursor {
     this.#iterators = space.iterate(this.#snapshot, logTimeMs);
   }
 
-  /** Adds at most `rowsMax` rows, and stops once they have `bytesMax` bytes. Returns `false` at the end. Throws as engine iterators do. */
+  /** Adds at most `rowsMax` rows, and stops once they have `bytesMax` bytes or the disk has blocked the turn. Returns `false` at the end. Throws as engine iterators do. */
   read(writer: RowWriter, rowsMax: number, bytesMax: number): boolean {
     const end = writer.byteLength + bytesMax;
     for (let rows = 0; rows < rowsMax && writer.byteLength < end; rows++) {
@@ -30,6 +30,7 @@ export class RowCursor {
         iterator.close();
         this.#offset++;
       }
+      if (iterator.shouldYield) break;
     }
     return true;
   }

@@ -82,7 +82,7 @@ export class SnapshotSender {
     return from === to && term === own && stream === number;
   }
 
-  /** Sends parts until the window is full or the budget used up. */
+  /** Sends parts until the window is full or the budget used up, or the disk has blocked the turn. */
   fill(): void {
     const { sizes, budget } = this.#deps;
     while (!this.#ended && this.#windowBytes < sizes.windowBytes && budget.maySend) {
@@ -103,6 +103,7 @@ export class SnapshotSender {
       this.#window.push(part);
       this.#windowBytes += data.length;
       this.#send(part);
+      if (this.#iterators[this.#offset]?.shouldYield) return;
     }
   }
 
@@ -172,7 +173,7 @@ export class SnapshotSender {
       if (this.#markedOffset < this.#offset) this.#entries.beginShard(this.#offset);
       this.#markedOffset = this.#offset;
       this.#entries.add(iterator.key.subarray(DATA_PREFIX_BYTES), iterator);
-      if (this.#entries.isFull) break;
+      if (this.#entries.isFull || iterator.shouldYield) break;
     }
     return this.#entries.take();
   }

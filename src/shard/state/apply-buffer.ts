@@ -1,6 +1,7 @@
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { KeptPages } from "../../data/tree/kept-pages.ts";
 import type { Engine, WriteBatch } from "../../storage/engine.ts";
+import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { ResidentPages } from "./resident-pages.ts";
 
 /** The memory for resident pages and kept pages together. */
@@ -25,11 +26,13 @@ export class ApplyBuffer {
   readonly residentPages: ResidentPages;
   /** The size of the edits that went into resident pages, and not into the memtable, since the memtable was last sealed. */
   absorbedBytes = 0;
+  readonly disk: DiskReads | undefined;
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
 
   constructor(engine: Engine, pageCacheBytes = DEFAULT_PAGE_CACHE_BYTES) {
     this.#engine = engine;
+    this.disk = engine.disk;
     this.#batch = engine.newBatch();
     this.keptPages = new KeptPages(pageCacheBytes / 2);
     this.residentPages = new ResidentPages(pageCacheBytes / 2, (key, value) => this.put(key, value));
@@ -87,7 +90,7 @@ export class ApplyBuffer {
   }
 
   /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */
-  reader(): Pick<Engine, "getEntry" | "iterate" | "prepareScan" | "trace" | "snapshot"> {
+  reader(): Pick<Engine, "getEntry" | "getEntryAtOnce" | "iterate" | "prepareScan" | "trace" | "snapshot"> {
     this.commit();
     return this.#engine;
   }

@@ -16,6 +16,8 @@ export interface DueKeys {
   readonly shard: ShardId;
   readonly keyspace: KeyspaceId | undefined;
   readonly keys: readonly Uint8Array[];
+  /** The deadline of the first key. */
+  readonly firstDeadline: number;
 }
 
 /** The first row of a position that `takeDue` has not returned is this one or a later one. */
@@ -65,7 +67,7 @@ export class ExpiryIndex {
     this.#skipped.set(position, Math.min(deadline, this.#skipped.get(position) ?? deadline));
   }
 
-  /** A due hash still has expired fields. `takeDue` returns it again. */
+  /** Makes `takeDue` return a key again, such as a hash that still has expired fields, and the keys after it. */
   putBack(position: number, deadline: number, key: Uint8Array): void {
     this.#moveBack(position, deadline, key);
   }
@@ -130,21 +132,23 @@ export class ExpiryIndex {
     const gte = this.#keys.ofExpiryRow(shard, keyspace, cursor.deadline, cursor.key).slice();
     const notDue = this.#keys.ofExpiryRow(shard, keyspace, nowMs + 1, NO_BYTES).slice();
     const keys: Uint8Array[] = [];
+    let firstDeadline = 0;
     using rows = engine.iterate({ gte, lt: notDue, keysOnly: true });
     while (rows.next()) {
       const { deadline, key } = parseExpiryRow(rows.key, keyspace);
+      if (keys.length === 0) firstDeadline = deadline;
       keys.push(new Uint8Array(key));
       budget.bytes -= BYTES_PER_KEY + key.length;
       if (budget.bytes > 0) continue;
       cursor.deadline = deadline;
       cursor.key = concatBytes([key, ZERO]);
-      return { shard, keyspace, keys };
+      return { shard, keyspace, keys, firstDeadline };
     }
     const [, lt] = this.#keys.keyspaceSpan(shard, keyspace, SECTIONS.expiry);
     using later = engine.iterate({ gte: notDue, lt, keysOnly: true, deletedKeysMax: DELETED_ROWS_MAX });
     cursor.key = NO_BYTES;
     if (later.next()) cursor.deadline = parseExpiryRow(later.key, keyspace).deadline;
     else cursor.deadline = later.isInterrupted ? nowMs + 1 : Number.POSITIVE_INFINITY;
-    return { shard, keyspace, keys };
+    return { shard, keyspace, keys, firstDeadline };
   }
 }

@@ -8,8 +8,9 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
-import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
+import type { EngineIterator, Snapshot, StoredEntry } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
+import { type DiskReads, NOT_IN_MEMORY } from "../../storage/table/disk-reads.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, type Generation, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
@@ -48,6 +49,8 @@ export class GroupData {
   latestDeadlineMs = 0;
   /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
   rewrittenBytes = 0;
+  /** While it is set, a lookup of a key or a page does not wait for the disk. It throws the error that `missed` returns. */
+  onMiss: { missed(): Error } | undefined;
 
   /** `replicaId` must differ from that of every other replica of these shards, past or present. */
   constructor(shards: ShardRange, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
@@ -62,6 +65,10 @@ export class GroupData {
 
   get shards(): ShardRange {
     return this.#shards;
+  }
+
+  get disk(): DiskReads | undefined {
+    return this.#buffer.disk;
   }
 
   get pageBuffers(): BufferPool {
@@ -140,7 +147,7 @@ export class GroupData {
     key: Uint8Array,
     snapshot?: Snapshot,
   ): KeyEntry | undefined {
-    const entry = this.#buffer.reader().getEntry(this.engineKey(shard, keyspace, key), snapshot);
+    const entry = this.#lookUp(this.engineKey(shard, keyspace, key), snapshot);
     if (entry === undefined || entry.revision !== 0 || this.revision === 0) return entry;
     const { value, expiresAt, isCollection } = entry;
     return { value, expiresAt, revision: FIRST_REVISION, isCollection };
@@ -169,7 +176,29 @@ export class GroupData {
         ? this.#buffer.residentPages.find(positionOf(shard, keyspace), id, page)
         : undefined;
     if (resident !== undefined) return resident.value;
-    return this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
+    return this.#lookUp(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
+  }
+
+  /** A paused read, which has a snapshot, cannot start again. So it waits for the disk. */
+  #lookUp(engineKey: Uint8Array, snapshot: Snapshot | undefined): StoredEntry | undefined {
+    const engine = this.#buffer.reader();
+    if (this.onMiss === undefined || snapshot !== undefined) return engine.getEntry(engineKey, snapshot);
+    const entry = engine.getEntryAtOnce(engineKey);
+    if (entry === NOT_IN_MEMORY) throw this.onMiss.missed();
+    return entry;
+  }
+
+  /** Whether `apply` may look up a key or a page for the mutation. */
+  readsFor({ kind }: Mutation): boolean {
+    return kind === "splice" || kind === "setDeadline" || kind === "editPage";
+  }
+
+  /** Looks up what `apply` will for such a mutation. */
+  readFor(mutation: Mutation): Uint8Array | undefined {
+    const { shard, keyspace } = mutation;
+    if (!hasShard(this.#shards, shard)) return undefined;
+    if (mutation.kind === "editPage") return this.findPage(shard, keyspace, mutation.id, mutation.page);
+    return "key" in mutation ? this.get(shard, keyspace, mutation.key)?.value : undefined;
   }
 
   /** The pages of a collection from the number `first` on. Each is borrowed until the next one. */

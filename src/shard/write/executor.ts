@@ -28,9 +28,12 @@ import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { removalBudget } from "../../data/hash.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
+import { ON_DISK } from "../disk/parked.ts";
+import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { type OpenEntry, Participant } from "../locks/participant.ts";
@@ -42,7 +45,13 @@ import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { positionOf } from "../state/positions.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
 import type { TurnBudget } from "../turn-budget.ts";
-import { type BatchWrite, type CoordinatorWrite, type GroupWrite, isBatchWrite } from "./group-write.ts";
+import {
+  type BatchWrite,
+  type CoordinatorWrite,
+  type GroupWrite,
+  isBatchWrite,
+  nativeKeysOf,
+} from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
 import { RestoreSteps } from "./restore-steps.ts";
@@ -70,15 +79,17 @@ export interface EntryBuilder {
   /**
    * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may depend on pending writes, so it
    * must not be sent before the entry is committed. `undefined`: the state machine will compute the response. `LOCKED`:
-   * the write has left no trace, and must be executed again after locks were released.
+   * the write has left no trace, and must be executed again after locks were released. `ON_DISK`, only with `mayMiss`: the same,
+   * after the fetches of `DiskReads.takeWait`. The call may start fetches for the rest of a pipeline even if it succeeds.
    */
   execute(
     home: ShardId,
     request: GroupWrite,
     stamp: SessionStamp,
     batch: CommandBatch,
+    mayMiss?: boolean,
   ): WriteResponse | undefined;
-  /** The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met locks. */
+  /** The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met obstacles. */
   endEntry(index: LogIndex | undefined): void;
 }
 
@@ -148,11 +159,13 @@ export class Executor implements EntryBuilder {
     request: GroupWrite,
     stamp: SessionStamp,
     batch: CommandBatch,
+    mayMiss = false,
   ): WriteResponse | undefined {
     if (request.kind === "openSession") {
       batch.add(request);
       return undefined;
     }
+    if (mayMiss && request.kind === "lockKeys" && this.#misses(request)) return ON_DISK;
     const before = batch.byteLength;
     if (isBatchWrite(request)) {
       const response = this.#executeBatchWrite(request, batch);
@@ -162,6 +175,7 @@ export class Executor implements EntryBuilder {
     const transaction = this.#transaction;
     transaction.beginRequest(home, request, this.#revision + 1, this.#deps.layout);
     transaction.scope.respect(this.locks);
+    transaction.scope.mayMiss = mayMiss;
     let response: WriteResponse;
     try {
       response =
@@ -171,9 +185,11 @@ export class Executor implements EntryBuilder {
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
-      if (transaction.scope.takeObstacle() === LOCKED) response = LOCKED;
+      const obstacle = transaction.scope.takeObstacle();
+      if (mustRunAgain(obstacle)) response = obstacle!;
       this.#log(stamp, response, batch);
     }
+    if (transaction.scope.hasMissed) this.#prefetchKeys(request);
     this.#count(batch.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
     return response;
@@ -183,7 +199,11 @@ export class Executor implements EntryBuilder {
   readLocked(request: LockKeys, logMs: number): WriteResponse | undefined {
     const takesLocks = request.needs.some(({ kind }) => kind !== "page" && kind !== "scan");
     try {
-      return takesLocks ? undefined : this.#participant?.read(request, logMs);
+      if (takesLocks) return undefined;
+      if (!this.#misses(request)) return this.#participant?.read(request, logMs);
+      // The request is parked once it has reached the queue.
+      this.#deps.machine.data.disk!.takeWait();
+      return undefined;
     } catch (error) {
       return failureResponse(error, this.#deps.log);
     }
@@ -209,6 +229,19 @@ export class Executor implements EntryBuilder {
     return activeRestore === undefined
       ? data.expiry.takeDue(nowMs, (shard) => hasImportMark(this.#overlay, shard))
       : [];
+  }
+
+  /** Starts to fetch the keys that `expire` will read. */
+  prefetchDueKeys(due: readonly DueKeys[]): void {
+    const { data } = this.#deps.machine;
+    for (const { shard, keyspace, keys } of due)
+      prefetch(data, keys, (key) => data.get(shard, keyspace, key)?.value);
+  }
+
+  /** Undoes `takeDueKeys`. */
+  putBackDueKeys(due: readonly DueKeys[]): void {
+    for (const { shard, keyspace, keys, firstDeadline } of due)
+      this.#deps.machine.data.expiry.putBack(positionOf(shard, keyspace), firstDeadline, keys[0]!);
   }
 
   /** Adds the deletion of expired keys and fields to the current entry. */
@@ -266,7 +299,7 @@ export class Executor implements EntryBuilder {
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
     const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
-    if (scope.needsPin && !machine.isPinned && response !== LOCKED) batch.add(machine.pinCommand);
+    if (scope.needsPin && !machine.isPinned && !mustRunAgain(response)) batch.add(machine.pinCommand);
     this.#log(stamp, response, batch);
     return response;
   }
@@ -354,7 +387,7 @@ export class Executor implements EntryBuilder {
   #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
-    const isRemembered = stamp.session !== 0 && response !== LOCKED;
+    const isRemembered = stamp.session !== 0 && !mustRunAgain(response);
     const completion = isRemembered ? { shard: transaction.scope.home, stamp, response } : undefined;
     const revision =
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
@@ -390,16 +423,47 @@ export class Executor implements EntryBuilder {
     this.#deps.runner.waiters.executed(this.#transaction, mutations);
   }
 
+  /** Whether the coordinator needs data that is not in memory. Its fetch has then started. */
+  #misses({ needs }: LockKeys): boolean {
+    const { data } = this.#deps.machine;
+    prefetchNeeds(data, this.#overlay, needs);
+    return data.disk?.hasMissed === true;
+  }
+
+  #prefetchKeys(request: DataWrite | Call | RestoreData): void {
+    const { machine, runner } = this.#deps;
+    const keys =
+      request.kind === "call"
+        ? runner.declaredKeys(request, UNMETERED)
+        : nativeKeysOf(request).map((key) => ({ key }));
+    prefetchKeys(machine.data, this.#transaction.scope, request.keyspace, keys);
+  }
+
+  #runNative(request: DataWrite): WriteResponse {
+    const transaction = this.#transaction;
+    transaction.scope.allowMisses(true);
+    try {
+      // Transactions and batches can read many large values, so their work is limited. The other writes of the binary protocol use one key.
+      if (request.kind !== "transaction" && request.kind !== "batch")
+        return executeWrite(transaction, request);
+      return this.#deps.budget.work.measure(() => executeWrite(transaction, request));
+    } finally {
+      transaction.scope.allowMisses(false);
+    }
+  }
+
   #run(request: DataWrite | Call): WriteResponse {
-    // Transactions and batches can read many large values, so their work is limited. The other writes of the binary protocol use one key.
-    if (request.kind === "transaction" || request.kind === "batch")
-      return this.#deps.budget.work.measure(() => executeWrite(this.#transaction, request));
-    if (request.kind !== "call") return executeWrite(this.#transaction, request);
+    if (request.kind !== "call") return this.#runNative(request);
     const reply = this.#deps.budget.run(this.#deps.runner, request, this.#transaction);
     if (reply instanceof Uint8Array) return copiedValue(reply);
     this.#transaction.abort();
     return reply;
   }
+}
+
+/** Whether a write has met an obstacle, and left no trace. */
+export function mustRunAgain(response: unknown): boolean {
+  return response === LOCKED || response === ON_DISK;
 }
 
 function replyBytesOf(response: WriteResponse): number {

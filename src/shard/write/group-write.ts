@@ -1,4 +1,6 @@
+import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
+import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
 import type { Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
@@ -23,6 +25,30 @@ export interface CoordinatorWrite {
     readonly revision: number;
     readonly completions: readonly Completion[];
   };
+}
+
+const NO_KEYS: readonly Uint8Array[] = [];
+
+/** The keys of a write of the binary protocol. */
+export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
+  if (request.kind === "batch") return request.entries.map(({ key }) => key);
+  if (request.kind === "transaction") return itemsOf(request).map(({ key }) => key);
+  return request.kind !== "call" && "key" in request ? [request.key] : NO_KEYS;
+}
+
+/**
+ * Whether a write passes the others during a pause (`WritePacer`). Other requests wait for a session and for the end of a transaction across
+ * groups. The client of a blocking command may leave during the pause, and would lose its element.
+ */
+export function isUrgent(request: GroupWrite): boolean {
+  const { kind } = request;
+  if (kind !== "call") return kind === "openSession" || kind === "finishBatch" || kind === "coordinatorWrite";
+  try {
+    return request.isPipeline === true && pipelineOf(request).ticket !== undefined;
+  } catch {
+    // The executor reports a malformed call.
+    return true;
+  }
 }
 
 export function isBatchWrite(write: { readonly kind: string }): write is BatchWrite {

@@ -93,6 +93,10 @@ export class ProposalQueue {
     return this.#queue.reduce((sum, { limitedCount }) => sum + limitedCount, 0);
   }
 
+  get first(): Proposal | undefined {
+    return this.#queue[0];
+  }
+
   push(proposal: Proposal): void {
     this.#queue.push(proposal);
     this.waiting += proposal.count;

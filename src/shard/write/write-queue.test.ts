@@ -31,7 +31,7 @@ test("each write is executed once if a session is requested during the execution
   };
   const core = { acceptsProposals: true, role: "leader", term: 1, lastIndex: 0, propose: () => logIndex(1) };
   const state = { index: logIndex(0), logTimeMs: 0, mayExpire: false };
-  const queue: WriteQueue = new WriteQueue(deps as never, core as never, state);
+  const queue: WriteQueue = new WriteQueue(deps as never, core as never, state, () => {});
   add({ kind: "delete", stamp: NO_SESSION, key: utf8("a") });
   add({ kind: "increment", stamp: NO_SESSION, key: utf8("b"), delta: 1n });
   queue.propose();

@@ -13,6 +13,9 @@ import {
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
+import { MISSED_RUNS_MAX, ON_DISK } from "../disk/parked.ts";
+import { ParkedWrites } from "../disk/parked-writes.ts";
+import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
@@ -20,13 +23,13 @@ import { WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
-import type { EntryBuilder } from "./executor.ts";
-import { earliestTimeOf, type GroupWrite, isBatchWrite } from "./group-write.ts";
+import { type EntryBuilder, mustRunAgain } from "./executor.ts";
+import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent } from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "clock" | "buffers" | "stats" | "limits" | "executor" | "legacy" | "budget"
+  "clock" | "buffers" | "stats" | "limits" | "executor" | "legacy" | "budget" | "disk" | "pacer"
 >;
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
@@ -36,6 +39,11 @@ interface QueuedWrite extends WaitingWrite {
   /** A copy, because the forwarder reuses the object in the request. */
   readonly stamp: SessionStamp;
   readonly bytes: number;
+  /** Orders the queue when parked writes return to it. */
+  readonly arrival: number;
+  missedRuns: number;
+  /** See `isUrgent`; `undefined` until a pause makes it matter. */
+  isUrgent: boolean | undefined;
 }
 
 /**
@@ -54,6 +62,10 @@ const NOT_EXECUTED = errorResponse(
   "UNAVAILABLE",
   "the leader could not execute the write in time; nothing was done",
 );
+const HELD_TOO_LONG = errorResponse(
+  "UNAVAILABLE",
+  "the leader's disk is behind with its compactions, and did not take the write in time; nothing was done",
+);
 const LEADERSHIP_LOST = errorResponse(
   "TIMEOUT",
   "the leader lost its leadership before a majority confirmed this write; it may have happened or may still happen",
@@ -64,6 +76,7 @@ const LEADERSHIP_LOST = errorResponse(
  *
  * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a write that is refused or times
  * out in the queue leaves nothing to roll back. A write that meets a lock leaves the queue, and returns to its front when locks are released.
+ * A write that needs data from the disk leaves it too, and returns to the place of its arrival.
  */
 export class WriteQueue {
   readonly #deps: Dependencies;
@@ -77,6 +90,9 @@ export class WriteQueue {
   /** How many of the queued writes are in the entry that is being built. A write may wake a blocked client, which then adds another. */
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
+  readonly #parked: ParkedWrites<QueuedWrite>;
+  #arrivals = 0;
+  readonly #expiry: PrefetchingWork;
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /**
@@ -92,7 +108,10 @@ export class WriteQueue {
   /** Every member has the log up to this index. The next entry tells all of them. */
   replicatedIndex: LogIndex = INDEX_ZERO;
 
-  constructor(deps: Dependencies, core: RaftCore, state: State) {
+  /** `wake` is called when data has arrived from the disk. */
+  constructor(deps: Dependencies, core: RaftCore, state: State, wake: () => void) {
+    this.#parked = new ParkedWrites(wake);
+    this.#expiry = new PrefetchingWork(deps.disk, wake);
     this.#deps = deps;
     this.#core = core;
     this.#state = state;
@@ -123,8 +142,10 @@ export class WriteQueue {
     return this.timeMs - this.#state.logTimeMs >= (this.#state.mayExpire ? EXPIRY_LAG_MS : IDLE_LAG_MS);
   }
 
+  /** Whether `propose` has writes to execute or to refuse. */
   get hasQueued(): boolean {
-    return this.#queue.length > 0;
+    const parked = this.#parked;
+    return this.#queue.length > 0 || parked.hasReady || (parked.count > 0 && !this.#core.acceptsProposals);
   }
 
   /** Whether the queued writes wait for entries to be applied. */
@@ -139,18 +160,21 @@ export class WriteQueue {
 
   /** Whether further writes must be refused. */
   get isFull(): boolean {
-    const admitted = this.#proposals.waiting + this.#queue.length;
-    return admitted >= this.#deps.limits.waitingRequestsMax || this.#queuedBytes >= QUEUED_BYTES_MAX;
+    const admitted = this.#proposals.waiting + this.#queue.length + this.#parked.count;
+    return (
+      admitted >= this.#deps.limits.waitingRequestsMax ||
+      this.#queuedBytes + this.#parked.bytes >= QUEUED_BYTES_MAX
+    );
   }
 
-  /** The number of requests that are queued, are proposed or wait for locks. */
+  /** The number of requests that are queued, are proposed, or wait for locks or for the disk. */
   get waiting(): number {
-    return this.#proposals.waiting + this.#queue.length + this.waitingForLocks;
+    return this.#proposals.waiting + this.#queue.length + this.waitingForLocks + this.#parked.count;
   }
 
   /** The number of queued and proposed requests that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
   get limitedCount(): number {
-    return this.#proposals.limitedCount + countLimited(this.#queue);
+    return this.#proposals.limitedCount + countLimited(this.#queue) + this.#parked.count;
   }
 
   get waitingForLocks(): number {
@@ -181,6 +205,9 @@ export class WriteQueue {
       stamp,
       bytes,
       isExempt: isOfBatch,
+      arrival: request.kind === "openSession" ? 0 : ++this.#arrivals,
+      missedRuns: 0,
+      isUrgent: undefined,
     };
     // A request for a session goes to the front. Its sender holds back writes until the session is open, and they would otherwise wait for
     // the length of the queue twice.
@@ -195,12 +222,14 @@ export class WriteQueue {
       return;
     }
     this.#followTerm();
-    while (this.#fitsBudget(this.#queue[0])) {
+    this.#unpark(this.#parked.takeReady());
+    this.#isBlocked = false;
+    while (this.#mayRun(this.#first())) {
       const { timeMs, wallMs } = this;
       const executor = this.#nextExecutor();
       this.#isBlocked = this.#state.index < this.#barrier || !executor.beginEntry(timeMs, wallMs);
       if (this.#isBlocked) return;
-      const writes = withoutLocked(this.#take(this.#execute(executor)));
+      const writes = withoutWaiting(this.#take(this.#execute(executor)));
       if (writes.length === 0) executor.endEntry(undefined);
       else this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
     }
@@ -222,9 +251,14 @@ export class WriteQueue {
     this.#followTerm();
     const executor = this.#deps.executor!;
     if (this.#state.index < Math.max(this.#barrier, this.#expiryIndex) || executor.isFull) return true;
+    if (this.#expiry.isWaiting) return true;
     const { timeMs, wallMs } = this;
     const due = executor.takeDueKeys(timeMs);
     if (due.length === 0) return false;
+    if (!this.#expiry.mayStart(() => executor.prefetchDueKeys(due))) {
+      executor.putBackDueKeys(due);
+      return true;
+    }
     executor.beginEntry(timeMs, wallMs);
     executor.expire(due, this.#batch);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
@@ -250,7 +284,11 @@ export class WriteQueue {
   /** After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them if there is none. */
   splitOff(at: ShardId, child: WriteQueue | undefined): void {
     this.#resumeLocked(0);
-    if (child !== undefined) child.#proposedTimeMs = this.#proposedTimeMs;
+    this.#unparkAll();
+    if (child !== undefined) {
+      child.#proposedTimeMs = this.#proposedTimeMs;
+      child.#arrivals = this.#arrivals;
+    }
     for (const write of this.#take(this.#queue.length)) {
       const owner = write.home < at ? this : child;
       if (owner === undefined) write.sink.reply(write.requestId, SHARD_MOVED);
@@ -264,6 +302,12 @@ export class WriteQueue {
   /** The requests of an entry that is being applied, if this node proposed it. */
   proposalOf(index: LogIndex, term: Term): Proposal | undefined {
     return this.#proposals.applied(index, term);
+  }
+
+  /** The commands of the next entry to apply, if this node proposed it. */
+  commandsOf(index: LogIndex, term: Term): readonly LogCommand[] | undefined {
+    const next = this.#proposals.first;
+    return next?.index === index && next.term === term ? next.commands : undefined;
   }
 
   /** To be called after entries were applied. */
@@ -280,14 +324,17 @@ export class WriteQueue {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
+    // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of that key would come first.
+    this.#reply(this.#parked.takeOlder(startedBeforeMs), ON_DISK);
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
-    if (count > 0) this.#refuse(count, NOT_EXECUTED);
+    if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
     this.#proposals.expire(startedBeforeMs, NOT_IN_TIME);
   }
 
   refuseQueued(): void {
     this.#resumeLocked(0);
+    this.#unparkAll();
     this.#refuse(this.#queue.length, notLeader());
   }
 
@@ -328,7 +375,7 @@ export class WriteQueue {
       if (
         this.#batch.byteLength >= limits.entryBytesMax ||
         executor.isFull ||
-        !this.#fitsBudget(this.#queue[count])
+        !this.#mayRun(this.#queue[count])
       )
         break;
     }
@@ -338,15 +385,33 @@ export class WriteQueue {
 
   /** `next`: the position of the following write in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
-    const { home, request, stamp } = write;
+    const { home, request, stamp, missedRuns } = write;
+    let wait = this.#parked.waitBefore(write);
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
+    else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
-    else write.response = executor.execute(home, request, stamp, this.#batch);
-    if (write.response === LOCKED) {
+    else {
+      const { disk } = this.#deps;
+      const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
+      write.response = executor.execute(home, request, stamp, this.#batch, mayMiss);
+      wait = disk?.takeWait();
+    }
+    if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
+    else if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
       // Store a copy, because the write may return to the queue while the original is still in it.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
+  }
+
+  #unpark(writes: readonly QueuedWrite[]): void {
+    if (writes.length === 0) return;
+    this.#queue = [...writes, ...this.#queue].sort((a, b) => a.arrival - b.arrival);
+    for (const { bytes } of writes) this.#queuedBytes += bytes;
+  }
+
+  #unparkAll(): void {
+    this.#unpark(this.#parked.takeOlder(Number.POSITIVE_INFINITY));
   }
 
   /** Puts the writes that wait for locks back into the queue. They get their turn before the coordinator's next lock. */
@@ -357,12 +422,24 @@ export class WriteQueue {
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
+  /** The next write to execute. During a pause, it moves the urgent writes to the front. */
+  #first(): QueuedWrite | undefined {
+    if (this.#deps.pacer?.isHolding) {
+      for (const write of this.#queue) write.isUrgent ??= isUrgent(write.request);
+      const urgent = this.#queue.filter((write) => write.isUrgent);
+      if (urgent.length > 0) this.#queue = [...urgent, ...this.#queue.filter((write) => !write.isUrgent)];
+    }
+    return this.#queue[0];
+  }
+
   /**
    * Whether the write may run in this turn. Only Redis calls are limited by the turn's time budget. Writes of the binary protocol are
    * short, so they do not wait for the scripts of other groups.
    */
-  #fitsBudget(write: QueuedWrite | undefined): boolean {
-    return write !== undefined && (write.request.kind !== "call" || !this.#deps.budget.isSpent);
+  #mayRun(write: QueuedWrite | undefined): boolean {
+    const { budget, pacer } = this.#deps;
+    if (write === undefined || (pacer?.isHolding && !write.isUrgent)) return false;
+    return write.request.kind !== "call" || !budget.isSpent;
   }
 
   #proposeEntry(
@@ -394,17 +471,21 @@ export class WriteQueue {
   }
 
   #refuse(count: number, response: ErrorResponse): void {
-    this.#deps.stats.errors += count;
-    for (const { sink, requestId } of this.#take(count)) sink.reply(requestId, response);
+    this.#reply(this.#take(count), response);
+  }
+
+  #reply(writes: readonly QueuedWrite[], response: ErrorResponse): void {
+    this.#deps.stats.errors += writes.length;
+    for (const { sink, requestId } of writes) sink.reply(requestId, response);
   }
 }
 
-function withoutLocked(writes: readonly QueuedWrite[]): readonly QueuedWrite[] {
-  return writes.some(hasMetLock) ? writes.filter((write) => !hasMetLock(write)) : writes;
+function withoutWaiting(writes: readonly QueuedWrite[]): readonly QueuedWrite[] {
+  return writes.some(isWaiting) ? writes.filter((write) => !isWaiting(write)) : writes;
 }
 
-function hasMetLock({ response }: QueuedWrite): boolean {
-  return response === LOCKED;
+function isWaiting({ response }: QueuedWrite): boolean {
+  return mustRunAgain(response);
 }
 
 export function notLeader(): ErrorResponse {

@@ -17,6 +17,8 @@ export interface OrderedRead {
  * in flight doubles with each round trip while they stay in order.
  */
 const REPEATS_PER_REPLY = 2;
+/** While a read waits, this many may overtake it. If it waits for the disk, their own data is fetched meanwhile. */
+const DROPPED_MAX = 256;
 
 /**
  * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in order, so they are sent without
@@ -32,9 +34,9 @@ export class ReadOrder {
     this.#repeat = repeat;
   }
 
-  /** While true, a new read would overtake those that are still to be repeated. */
+  /** While true, many reads are still to be repeated, and a new one would only join them. */
   get isRepeating(): boolean {
-    return this.#dropped > 0;
+    return this.#dropped >= DROPPED_MAX;
   }
 
   /** A queued read may be sent after later ones. It must not wait for them, because their replies wait for its own. */

@@ -1,0 +1,89 @@
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
+import type { CommandBatchReader } from "../state/command-batch.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { prefetch } from "./prefetch.ts";
+import { PrefetchingWork } from "./prefetching-work.ts";
+
+/** While an entry waits, the data of the following ones is fetched too, up to this many bytes of entries. */
+const AHEAD_BYTES_MAX = 256 * 1024;
+
+/**
+ * Keeps a replica from waiting for the disk while it applies an entry. An edit, such as that of APPEND, needs the stored value, and
+ * applying cannot be rolled back. So the replica applies an entry only once those values are in memory.
+ */
+export class ApplyLookAhead {
+  readonly #data: GroupData;
+  readonly #reader: CommandBatchReader;
+  readonly #work: PrefetchingWork;
+  /** The data of the entries up to this index has been requested. */
+  #aheadIndex = 0;
+  #commands: readonly LogCommand[] | undefined;
+
+  /** `wake` is called when the entry that waits may be ready. */
+  constructor(data: GroupData, reader: CommandBatchReader, wake: () => void) {
+    this.#data = data;
+    this.#reader = reader;
+    this.#work = new PrefetchingWork(data.disk, wake);
+  }
+
+  get isWaiting(): boolean {
+    return this.#work.isWaiting;
+  }
+
+  /** Whether the entry `entries[at]` can be applied now. `proposed`: its commands, if this node has proposed it. */
+  isReady(entries: readonly Entry[], at: number, proposed: readonly LogCommand[] | undefined): boolean {
+    const { disk } = this.#data;
+    if (this.isWaiting) return false;
+    this.#commands = proposed;
+    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the caches.
+    if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
+    const commands = proposed ?? this.#decode(entries[at]!);
+    if (this.#work.mayStart(() => this.#prefetch(commands))) {
+      this.#commands = commands;
+      return true;
+    }
+    for (let next = at + 1, bytes = 0; next < entries.length && bytes < AHEAD_BYTES_MAX; next++) {
+      const entry = entries[next]!;
+      bytes += entry.data.length;
+      if (entry.index <= this.#aheadIndex) continue;
+      this.#aheadIndex = entry.index;
+      this.#prefetch(this.#decode(entry));
+    }
+    disk.takeWait();
+    return false;
+  }
+
+  /** The commands of the entry that `isReady` has accepted, so that they are decoded only once. */
+  takeCommands(): readonly LogCommand[] | undefined {
+    const commands = this.#commands;
+    this.#commands = undefined;
+    return commands;
+  }
+
+  /** `undefined`: the entry has no commands, or applying it must report that they are invalid. */
+  #decode(entry: Entry): readonly LogCommand[] | undefined {
+    if (entry.kind !== "commands") return undefined;
+    const reader = this.#reader;
+    const commands: LogCommand[] = [];
+    try {
+      reader.open(entry.data);
+      for (let command = reader.next(); command !== undefined; command = reader.next())
+        commands.push(command);
+    } catch {
+      return undefined;
+    }
+    return commands;
+  }
+
+  #prefetch(commands: readonly LogCommand[] = []): void {
+    const data = this.#data;
+    const reading: Mutation[] = [];
+    for (const command of commands) {
+      if (command.kind !== "effects") continue;
+      for (const mutation of command.mutations) if (data.readsFor(mutation)) reading.push(mutation);
+    }
+    prefetch(data, reading, (mutation) => data.readFor(mutation));
+  }
+}

@@ -1,0 +1,89 @@
+import { nameOfBytes } from "../../lib/bytes.ts";
+import type { DiskWait } from "../../storage/table/disk-wait.ts";
+import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
+import { Parked, type ParkedRequest } from "./parked.ts";
+
+interface Write extends ParkedRequest {
+  readonly request: GroupWrite;
+  /** Numbers the writes of a group in the order of their arrival. */
+  readonly arrival: number;
+  readonly bytes: number;
+}
+
+/** The waits of parked writes, by their arrival. */
+type Waits = Map<number, DiskWait>;
+
+/**
+ * The writes that wait for the disk. A client of the binary protocol may send several writes of a key without waiting for the responses,
+ * so the later ones wait here too. A Redis connection orders its calls by itself.
+ */
+export class ParkedWrites<Queued extends Write> {
+  bytes = 0;
+  readonly #parked: Parked<Queued>;
+  /** By the name of a key, whatever its keyspace. */
+  readonly #byKey = new Map<string, Waits>();
+  /** Of all writes that name a key, and of all `clear` requests. */
+  readonly #keyed: Waits = new Map();
+  readonly #clears: Waits = new Map();
+
+  constructor(wake: () => void) {
+    this.#parked = new Parked(wake);
+  }
+
+  get count(): number {
+    return this.#parked.count;
+  }
+
+  get hasReady(): boolean {
+    return this.#parked.hasReady;
+  }
+
+  /** The wait of an earlier write that this one must not overtake. */
+  waitBefore({ request, arrival }: Write): DiskWait | undefined {
+    if (this.#keyed.size === 0 && this.#clears.size === 0) return undefined;
+    if (request.kind === "clear") return earlierIn(this.#keyed, arrival);
+    for (const key of nativeKeysOf(request)) {
+      const wait = earlierIn(this.#byKey.get(nameOfBytes(key)), arrival) ?? earlierIn(this.#clears, arrival);
+      if (wait !== undefined) return wait;
+    }
+    return undefined;
+  }
+
+  add(write: Queued, wait: DiskWait): void {
+    const { request, arrival, bytes } = write;
+    this.#parked.add(write, wait);
+    this.bytes += bytes;
+    if (request.kind === "clear") this.#clears.set(arrival, wait);
+    for (const name of nativeKeysOf(request).map(nameOfBytes)) {
+      this.#keyed.set(arrival, wait);
+      this.#byKey.set(name, (this.#byKey.get(name) ?? new Map()).set(arrival, wait));
+    }
+  }
+
+  takeReady(): readonly Queued[] {
+    return this.#forget(this.#parked.takeReady());
+  }
+
+  /** See `Parked.takeOlder`. */
+  takeOlder(startedBeforeMs: number): readonly Queued[] {
+    return this.#forget(this.#parked.takeOlder(startedBeforeMs));
+  }
+
+  #forget(writes: readonly Queued[]): readonly Queued[] {
+    for (const { request, arrival, bytes } of writes) {
+      this.bytes -= bytes;
+      this.#keyed.delete(arrival);
+      this.#clears.delete(arrival);
+      for (const name of nativeKeysOf(request).map(nameOfBytes)) {
+        const waits = this.#byKey.get(name);
+        if (waits?.delete(arrival) && waits.size === 0) this.#byKey.delete(name);
+      }
+    }
+    return writes;
+  }
+}
+
+function earlierIn(waits: Waits | undefined, arrival: number): DiskWait | undefined {
+  for (const [other, wait] of waits ?? []) if (other < arrival) return wait;
+  return undefined;
+}

@@ -1,0 +1,93 @@
+/**
+ * This folder keeps a request that needs data from the disk from delaying the others (`docs/internals/decisions/large-data.md`).
+ *
+ * A point lookup that misses the page cache is an obstacle, like a lock (`group-scope.ts`): the step is rolled back, and the request is
+ * parked here until `DiskReads` has fetched the data. Then it runs again from its start. For example, `MGET a b c` misses `a`. The replica
+ * starts the fetches of `b` and `c` too (`prefetch.ts`), parks the request, and answers it in a second run.
+ *
+ * Work that cannot be rolled back prefetches first, and starts once its data is in memory: the deletion of expired keys, the locks of the
+ * coordinator, and committed entries (`apply-look-ahead.ts`).
+ */
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { DiskWait } from "../../storage/table/disk-wait.ts";
+
+/** The obstacle of a request that needs data from the disk. A client gets it only if the request times out while it is parked. */
+export const ON_DISK = errorResponse(
+  "UNAVAILABLE",
+  "the disk did not deliver the data in time; nothing was done",
+);
+
+/** After this many runs with a miss, work waits for the disk. So it ends, whatever it reads and whatever the caches drop. */
+export const MISSED_RUNS_MAX = 16;
+
+/** The count of runs with a miss after one more, whose wait is over. */
+export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
+  return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
+}
+
+export interface ParkedRequest {
+  readonly startedMs: number;
+  missedRuns: number;
+}
+
+const NONE: readonly never[] = [];
+
+/** The requests of a replica that wait for the disk. */
+export class Parked<Request extends ParkedRequest> {
+  count = 0;
+  readonly #wake: () => void;
+  /** The first request of each wait has missed. The others are held back behind it. */
+  readonly #waiting = new Map<DiskWait, Request[]>();
+  #over: DiskWait[] = [];
+
+  /** `wake` is called when a request becomes ready. */
+  constructor(wake: () => void) {
+    this.#wake = wake;
+  }
+
+  get hasReady(): boolean {
+    return this.#over.length > 0;
+  }
+
+  add(request: Request, wait: DiskWait): void {
+    this.count++;
+    if (this.#waiting.get(wait)?.push(request)) return;
+    this.#waiting.set(wait, [request]);
+    wait.whenOver(() => {
+      if (!this.#waiting.has(wait)) return;
+      this.#over.push(wait);
+      this.#wake();
+    });
+  }
+
+  takeReady(): readonly Request[] {
+    if (!this.hasReady) return NONE;
+    const over = this.#over;
+    this.#over = [];
+    return over.flatMap((wait) => {
+      const requests = this.#remove(wait);
+      requests[0]!.missedRuns = missedRunsAfter(wait, requests[0]!.missedRuns);
+      return requests;
+    });
+  }
+
+  /** Takes the requests that arrived before `startedBeforeMs`, and those that are held back behind them. */
+  takeOlder(startedBeforeMs: number): readonly Request[] {
+    if (this.count === 0) return NONE;
+    const taken: Request[][] = [];
+    for (const [wait, requests] of this.#waiting) {
+      if (requests[0]!.startedMs >= startedBeforeMs) continue;
+      taken.push(this.#remove(wait));
+      wait.cancel();
+    }
+    if (taken.length > 0) this.#over = this.#over.filter((wait) => this.#waiting.has(wait));
+    return taken.flat();
+  }
+
+  #remove(wait: DiskWait): Request[] {
+    const requests = this.#waiting.get(wait)!;
+    this.#waiting.delete(wait);
+    this.count -= requests.length;
+    return requests;
+  }
+}

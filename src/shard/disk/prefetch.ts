@@ -1,0 +1,73 @@
+/** Starts the fetches of data that work will read. The caller gets them from `DiskReads.takeWait`. */
+import { isKeyNeed, type Need } from "../../../protocol/client/participant-requests.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { hasShard } from "../../../protocol/shard-range.ts";
+import type { DeclaredKey } from "../../data/command-runner.ts";
+import type { GroupScope } from "../group-scope.ts";
+import { foundKey } from "../locks/locked-data.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { positionOf } from "../state/positions.ts";
+import type { Overlay } from "../write/overlay.ts";
+
+/** While no read has missed lately, only this many of the items are tried. */
+const SAMPLES = 4;
+/** A prefetch ends after it has found this many bytes in memory, because the work may need only the first of many large values. */
+const FOUND_BYTES_MAX = 16 * 1024 * 1024;
+const MISSED = new Error("not in memory");
+const CONTINUE = { missed: (): Error => MISSED };
+
+/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. */
+export function prefetch<Item>(
+  data: GroupData,
+  items: readonly Item[],
+  read: (item: Item) => Uint8Array | undefined,
+): void {
+  const { disk } = data;
+  if (disk === undefined || items.length === 0) return;
+  const readEvery = (stride: number): void => {
+    for (let at = 0, bytes = 0; at < items.length && bytes < FOUND_BYTES_MAX; at += stride) {
+      try {
+        bytes += read(items[at]!)?.length ?? 0;
+      } catch (error) {
+        // The work will meet a damaged table too, and report it.
+        if (error !== MISSED) return;
+      }
+    }
+  };
+  data.onMiss = CONTINUE;
+  if (!disk.isCold) readEvery(Math.ceil(items.length / SAMPLES));
+  if (disk.isCold) readEvery(1);
+  data.onMiss = undefined;
+}
+
+/** Prefetches the keys of a request that has missed one of them. It then needs a few runs, and not one for each key. */
+export function prefetchKeys(
+  data: GroupData,
+  scope: GroupScope,
+  keyspace: KeyspaceId | undefined,
+  keys: readonly DeclaredKey[],
+): void {
+  if (keys.length < 2) return;
+  prefetch(data, keys, ({ key, isBlind, token }) => {
+    const shard = scope.shardOf(key);
+    // A write reads the value that it replaces only if that may have pages or a deadline.
+    const isRead = !isBlind || token !== undefined || data.withDependents.has(positionOf(shard, keyspace));
+    if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;
+    return data.get(shard, keyspace, key)?.value;
+  });
+}
+
+/** Prefetches the keys and pages that the coordinator asks for. */
+export function prefetchNeeds(data: GroupData, overlay: Overlay, needs: readonly Need[]): void {
+  prefetch(data, needs, (need) => {
+    const { shard, keyspace } = need;
+    if (!hasShard(data.shards, shard)) return undefined;
+    if (need.kind === "page") return overlay.findPage(shard, keyspace, need.id, need.page);
+    if (!isKeyNeed(need)) return undefined;
+    const entry = overlay.get(shard, keyspace, need.key);
+    const value = entry?.value;
+    if (entry?.isCollection) foundKey(overlay, need, entry, []);
+    return value;
+  });
+}

@@ -1,0 +1,30 @@
+import type { DiskReads } from "../../storage/table/disk-reads.ts";
+import type { DiskWait } from "../../storage/table/disk-wait.ts";
+import { MISSED_RUNS_MAX, missedRunsAfter } from "./parked.ts";
+
+/** The state of recurring work that cannot be rolled back, and so starts each step only once its data is in memory. */
+export class PrefetchingWork {
+  readonly #disk: DiskReads | undefined;
+  readonly #wake: () => void;
+  #wait: DiskWait | undefined;
+  #missedRuns = 0;
+
+  /** `wake` is called when a wait is over. */
+  constructor(disk: DiskReads | undefined, wake: () => void) {
+    this.#disk = disk;
+    this.#wake = wake;
+  }
+
+  get isWaiting(): boolean {
+    return this.#wait?.isOver === false;
+  }
+
+  /** Calls `prefetch`, and returns whether the step may start. If not, try again when `isWaiting` is over. */
+  mayStart(prefetch: () => void): boolean {
+    this.#missedRuns = this.#wait === undefined ? 0 : missedRunsAfter(this.#wait, this.#missedRuns);
+    if (this.#missedRuns < MISSED_RUNS_MAX) prefetch();
+    this.#wait = this.#disk?.takeWait();
+    this.#wait?.whenOver(this.#wake);
+    return this.#wait === undefined;
+  }
+}
