@@ -46,7 +46,7 @@ const SEVERAL_SHARDS = errorResponse(
 /** A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first ones are ordinary errors. */
 const OBSTACLES_MAX = 100;
 /** A script that has caught this many misses waits for the disk for the rest of its run, because it may repeat a command until it succeeds. */
-const MISSES_MAX = 256;
+const MISSES_MAX = 1024;
 const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 
 /** Decides which shards and keys the transactions of a group may use. See `ShardScope`. */

@@ -28,6 +28,7 @@ export interface MemoryNode {
 export interface MemoryNodeOptions
   extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings" | "resetFunctionVariables">>,
     Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets"> {
+  readonly onFatal?: NodeOptions["onFatal"];
   readonly clock?: Clock;
   readonly transport?: Transport;
 }
@@ -77,7 +78,7 @@ async function startNode(config: NodeConfig, options: MemoryNodeOptions): Promis
   const onFatal = (error: Error): never => {
     throw error;
   };
-  const node = createNode(env, config, { ...options, log: SMALL_SEGMENTS, onFatal });
+  const node = createNode(env, config, { onFatal, ...options, log: SMALL_SEGMENTS });
   const handler = new Interceptor({
     execute: node.execute.bind(node),
     answerAtOnce: node.answerAtOnce!.bind(node),

@@ -212,6 +212,7 @@ export class Member {
           stats,
           limits: LIMITS,
           streams,
+          pacer: isSystem ? undefined : host.pacer,
           snapshots: DEFAULT_SNAPSHOT_SIZES,
           space: isSystem
             ? undefined

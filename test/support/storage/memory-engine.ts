@@ -93,6 +93,7 @@ export class MemoryEngine implements Engine {
   }
 
   writeUnlogged(batch: WriteBatch): void {
+    this.unloggedBytes += batch.byteLength;
     const entries = [...this.#entries];
     for (const operation of (batch as OperationList).operations) {
       this.#sequence++;
@@ -124,8 +125,8 @@ export class MemoryEngine implements Engine {
     return this.getEntry(key, snapshot, now)?.value;
   }
 
-  readonly strain = 0;
-  readonly unloggedBytes = 0;
+  strain = 0;
+  unloggedBytes = 0;
 
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {
     return this.getEntry(key);

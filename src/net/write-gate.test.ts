@@ -1,0 +1,73 @@
+import { expect, test } from "bun:test";
+import { VirtualClock } from "../../test/support/virtual-clock.ts";
+import { WriteGate } from "./write-gate.ts";
+
+const MIB = 1024 * 1024;
+
+/** A connection that sends writes of 1 MiB for as long as the gate admits them. */
+class Loader {
+  writeBytes = 0;
+  admitted = 0;
+  readonly #gate: WriteGate;
+  readonly #inFlight: number[] = [];
+
+  constructor(gate: WriteGate) {
+    this.#gate = gate;
+    this.resumeWrites();
+  }
+
+  resumeWrites(): void {
+    for (let at = this.#gate.admit(this, MIB); at !== undefined; at = this.#gate.admit(this, MIB)) {
+      this.#inFlight.push(at);
+      this.admitted++;
+    }
+  }
+
+  answer(count: number, hasSucceeded = true): void {
+    for (const at of this.#inFlight.splice(0, count)) this.#gate.release(this, MIB, at, hasSucceeded);
+  }
+}
+
+test("connections take turns at the bound, and a small write of an idle one passes", async () => {
+  const clock = new VirtualClock();
+  const gate = new WriteGate(clock);
+  const loaders = [new Loader(gate), new Loader(gate), new Loader(gate)];
+  expect(loaders.map(({ admitted }) => admitted)).toEqual([16, 0, 0]);
+  for (let i = 0; i < 6; i++) {
+    loaders[0]!.answer(1);
+    await clock.step();
+  }
+  expect(loaders.map(({ admitted }) => admitted)).toEqual([18, 2, 2]);
+  const idle = { writeBytes: 0, resumeWrites() {} };
+  expect([gate.admit(idle, 300), gate.admit(idle, 300)]).toEqual([0, undefined]);
+});
+
+test("a closed connection leaves its room to the others", async () => {
+  const clock = new VirtualClock();
+  const gate = new WriteGate(clock);
+  const [first, second] = [new Loader(gate), new Loader(gate)];
+  gate.closed(first);
+  first.answer(16);
+  await clock.step();
+  expect([first.admitted, second.admitted]).toEqual([16, 16]);
+});
+
+test.each([
+  ["succeed slowly lower the bound", 700, true, 2],
+  ["succeed quickly keep the bound", 100, true, 16],
+  ["fail slowly keep the bound", 5000, false, 16],
+])("writes that %s", async (_name, latencyMs, hasSucceeded, inFlight) => {
+  const clock = new VirtualClock();
+  const loader = new Loader(new WriteGate(clock));
+  const round = async (ms: number): Promise<void> => {
+    await clock.step();
+    clock.advance(ms);
+    loader.answer(16, hasSucceeded);
+    await clock.step();
+  };
+  for (let i = 0; i < 20; i++) await round(latencyMs);
+  expect(loader.writeBytes).toBeLessThanOrEqual(inFlight * MIB);
+  expect(loader.writeBytes).toBeGreaterThanOrEqual((inFlight * MIB) / 2);
+  for (let i = 0; i < 100; i++) await round(100);
+  expect(loader.writeBytes).toBe(16 * MIB);
+});
