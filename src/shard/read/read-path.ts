@@ -67,6 +67,9 @@ interface ParkedRead extends ParkedRequest {
 /** After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted could starve it. */
 const PREPARATIONS_MAX = 256;
 
+/** After a miss, `answerAtOnce` declines this many calls. A read tries it twice, and each attempt that misses wastes a lookup. */
+const SKIPPED_AT_ONCE = 15;
+
 /** Shorter responses are never postponed. */
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
@@ -87,6 +90,7 @@ export class ReadPath {
   readonly #parked: Parked<ParkedRead>;
   /** The fetches of the last run of a read. */
   #lastWait: DiskWait | undefined;
+  #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
   /** On a leader, by member: when it last followed this node in `#followedTerm`. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -139,7 +143,12 @@ export class ReadPath {
 
   /** The response from what this replica has applied. `undefined`: it is long, or must wait for a lock, an entry or the disk. */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
+    if (this.#skippedAtOnce > 0) {
+      this.#skippedAtOnce--;
+      return undefined;
+    }
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
+    if (response === ON_DISK) this.#skippedAtOnce = SKIPPED_AT_ONCE;
     if (response === undefined || response === LOCKED || response === ON_DISK) return undefined;
     if (costOf(response) > LONG_BYTES) return undefined;
     this.#deps.stats.read(0);
