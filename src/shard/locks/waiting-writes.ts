@@ -58,17 +58,21 @@ export class WaitingWrites<Queued extends Write> {
   /** See `LockWaits.resume`. */
   resume(): readonly Queued[] {
     const writes = this.#waits.resume();
-    const staleBeforeMs = this.#clock.nowMs() - STALE_MS;
-    for (const write of writes) {
-      if (write.startedMs < staleBeforeMs && write.request.kind === "call")
-        write.request = withoutPop(write.request);
-    }
+    dropStalePops(writes, this.#clock.nowMs());
     return writes;
   }
 
   /** See `LockWaits.expire`. */
   expire(startedBeforeMs: number): void {
     this.#waits.expire(startedBeforeMs);
+  }
+}
+
+/** Applies `withoutPop` to the writes that have waited for long. */
+export function dropStalePops(writes: readonly Write[], nowMs: number): void {
+  for (const write of writes) {
+    if (write.startedMs < nowMs - STALE_MS && write.request.kind === "call")
+      write.request = withoutPop(write.request);
   }
 }
 

@@ -19,7 +19,7 @@ import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
-import { WaitingWrites } from "../locks/waiting-writes.ts";
+import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
@@ -406,6 +406,7 @@ export class WriteQueue {
 
   #unpark(writes: readonly QueuedWrite[]): void {
     if (writes.length === 0) return;
+    dropStalePops(writes, this.#deps.clock.nowMs());
     this.#queue = [...writes, ...this.#queue].sort((a, b) => a.arrival - b.arrival);
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
