@@ -113,6 +113,23 @@ test("watchers get events, backups are restored, and both give the same run agai
   expect((await run(options)).trace).toBe(trace);
 }, 600_000);
 
+test("with cold disks, requests and entries wait, writes are paced, and a seed gives the same run again", async () => {
+  const options = {
+    ...SHORT,
+    seed: 2,
+    scenario: "any",
+    faults: [],
+    nodes: 3,
+    clients: 3,
+    isLeaderless: false,
+    isCold: true,
+  } as const;
+  const { counts, trace } = await run(options);
+  for (const name of ["parkedReads", "parkedWrites", "applyWaits", "pauses", "stops"])
+    expect(counts![name], name).toBeGreaterThan(0);
+  expect((await run(options)).trace).toBe(trace);
+}, 600_000);
+
 test("leaders of a shard are cut off as soon as they are elected", async () => {
   const events: string[] = [];
   const result = await simulate({ ...DEFAULT_OPTIONS, seed: 5, scenario: "figure-8", faults: [] }, (line) =>

@@ -20,6 +20,7 @@ test("the flags of a run give the same options again", () => {
     clients: 2,
     scenario: "bootstrap",
     isLeaderless: true,
+    isCold: false,
     library: "0.2.0",
     operationsMax: 40,
     only: [1, 4],

@@ -35,6 +35,7 @@ import { LastingKeys } from "./clients/lasting-keys.ts";
 import { LeaderlessClients } from "./clients/leaderless-clients.ts";
 import { type Library, releasedLibrary, THIS_LIBRARY } from "./clients/libraries.ts";
 import { LibraryClient, type NetworkClientOptions } from "./clients/library-client.ts";
+import { PipelinedWrites } from "./clients/pipelined-writes.ts";
 import { RedisClient } from "./clients/redis-client.ts";
 import { SplitRequests } from "./clients/split-requests.ts";
 import { TransactionClients } from "./clients/transaction-clients.ts";
@@ -46,6 +47,8 @@ import { MemberChanges } from "./faults/member-changes.ts";
 import { type PlannedFault, planFaults } from "./faults/plan.ts";
 import { SplitFaults } from "./faults/split-faults.ts";
 import { NODE_LOGS } from "./faults/triggers.ts";
+import { drawColdDisk, withColdDisks } from "./runs/cold-profile.ts";
+import { DiskWaits } from "./runs/disk-waits.ts";
 import { messageLine } from "./runs/message-line.ts";
 import type { SimulationOptions } from "./runs/options.ts";
 import { drawProfile, type Profile } from "./runs/profile.ts";
@@ -115,7 +118,7 @@ export interface RunResult {
   readonly operations: number;
   readonly snapshots: number;
   readonly splits?: SplitCounts;
-  /** What the coordinator, watchers and backups have done. */
+  /** What the coordinator, watchers and backups have done, and how often nodes have waited for their disks. */
   readonly counts?: Readonly<Record<string, number>>;
   /** The number of planned faults, with those that `only` left out. */
   readonly planned: number;
@@ -145,6 +148,7 @@ class Simulation {
   readonly #transactions: TransactionClients;
   readonly #collections: CollectionWorkload;
   readonly #lastingKeys: LastingKeys | undefined;
+  readonly #pipelined: PipelinedWrites | undefined;
   readonly #watches: WatchWorkload | undefined;
   readonly #backups: SimulatedBackups | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
@@ -165,13 +169,15 @@ class Simulation {
   readonly #elections: ElectionChecks;
   readonly #expiry: ExpiryChecks;
   readonly #problems: string[] = [];
+  #diskWaits: DiskWaits | undefined;
   #snapshots = 0;
   #off: readonly SimulatedMachine[] = [];
 
   constructor(options: SimulationOptions, library: Library, showLine: ((line: string) => void) | undefined) {
     this.#options = options;
     const { seed } = options;
-    const profile = drawProfile(streamOf(seed, "profile"), streamOf(seed, "theme"), options);
+    const drawn = drawProfile(streamOf(seed, "profile"), streamOf(seed, "theme"), options);
+    const profile = withColdDisks(streamOf(seed, "cold"), drawn, options);
     this.#profile = profile;
     this.#random = streamOf(seed, "time");
     this.#trace = new Trace(() => this.#clock.nowMs(), showLine);
@@ -183,7 +189,8 @@ class Simulation {
     const founders = Array.from({ length: profile.nodes }, (_, i) => `n${i + 1}`);
     const joiners = Array.from({ length: profile.joiners }, (_, i) => `n${profile.nodes + 1 + i}`);
     const all = [...founders, ...joiners].map((name) => memberAt(nodeId(name), name, 7001));
-    const { watch } = profile;
+    const { watch, cold } = profile;
+    const mayStall = (): boolean => this.#clock.nowMs() < profile.faultsMs;
     this.#machines = all.map(
       (member, number) =>
         new SimulatedMachine({
@@ -202,6 +209,7 @@ class Simulation {
           lostAfterMs: profile.lostAfterMs,
           historyMs: watch === undefined || (watch.hasForgetfulNode && number === 0) ? 0 : DEFAULT_HISTORY_MS,
           repairsLeaderless: profile.scenario !== "hints",
+          coldDisk: cold && drawColdDisk(streamOf(seed, `disk of ${member.host}`), cold, mayStall),
           sizes: profile.sizes,
           random: streamOf(seed, member.host),
           trace: this.#traceEvent,
@@ -286,6 +294,15 @@ class Simulation {
         shards: profile.shards,
         isAtomic: profile.spansShards === true && streamOf(seed, "atomic").below(2) === 0,
         checks: this.#checks.splits,
+      });
+    }
+    if (cold !== undefined && options.operationsMax > 0) {
+      this.#pipelined = new PipelinedWrites({
+        clock: this.#clock,
+        random: streamOf(seed, "pipelined writes"),
+        machines: this.#machines,
+        shards: profile.shards,
+        fail: (problem) => this.#problems.push(problem),
       });
     }
     if (watch !== undefined && options.operationsMax > 0) {
@@ -436,6 +453,8 @@ class Simulation {
     let problem: string | undefined;
     try {
       using _wasm = this.#backups && synchronousWasm();
+      using diskWaits = this.#profile.cold && new DiskWaits();
+      this.#diskWaits = diskWaits;
       await this.#run();
     } catch (error) {
       problem = (error as Error).message;
@@ -462,6 +481,7 @@ class Simulation {
         ...(this.#batches && { batches: this.#batches.batches }),
         ...this.#watches?.counts,
         ...this.#backups?.counts,
+        ...this.#diskWaits?.counts,
       },
       planned: this.#plan.length,
       profile: this.#profile,
@@ -500,6 +520,7 @@ class Simulation {
     if (typeof groups === "number")
       void this.#splitRequests.run(isShort ? SPLITS_FROM_MS : faultsMs / 3, faultsMs);
     void this.#lastingKeys?.start();
+    void this.#pipelined?.start();
     this.#watches?.start();
     this.#backups?.start();
     this.#clients.start(clients);
@@ -529,6 +550,7 @@ class Simulation {
       this.#collections.isDone &&
       this.#keyspaces.isDone &&
       this.#lastingKeys?.isDone !== false &&
+      this.#pipelined?.isDone !== false &&
       this.#watches?.isDone !== false &&
       this.#leaderless?.isDone !== false;
     await this.#until(haveEnded, ANSWERS_MS, "all clients have their answers");
@@ -608,6 +630,7 @@ class Simulation {
     this.#collections.stop();
     this.#keyspaces.stop();
     this.#lastingKeys?.stop();
+    this.#pipelined?.stop();
     this.#watches?.stop();
     this.#leaderless?.stop();
   }
@@ -818,7 +841,10 @@ class Simulation {
     const deadlineMs = this.#clock.nowMs() + limitMs;
     const check = (): void => {
       this.#checks.checkAll();
-      for (const machine of this.#machines) this.#observeLogs(machine);
+      for (const machine of this.#machines) {
+        this.#observeLogs(machine);
+        this.#diskWaits?.observe(machine);
+      }
     };
     while (!condition()) {
       this.#throwProblems();

@@ -270,10 +270,13 @@ export class SimulatedClients {
       return;
     }
     const found = new Map(answer.entries.map(({ key, value }) => [fromUtf8(key), fromUtf8(value)]));
+    // A page ends early when reads from the disk have blocked the node.
+    const last = answer.more ? [...found.keys()].at(-1) : undefined;
     for (const key of keys) {
       if (isInSecondKeyspace(key) !== wantsOther || (shard !== undefined && shardOf(key, shards) !== shard))
         continue;
-      const isInside = (name: string) => name >= start && (request.end === undefined || name < end);
+      const isInside = (name: string) =>
+        name >= start && (request.end === undefined || name < end) && (last === undefined || name <= last);
       const names = isRow(key) ? ROW_PARTS.map((part) => nameOf(key, part)) : [nameOf(key)];
       const values = names.filter(isInside).map((name) => found.get(name));
       if (values.length === 0) continue;

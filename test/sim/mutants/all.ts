@@ -4,6 +4,7 @@ import { AVAILABILITY_MUTANTS } from "./availability.ts";
 import { BACKUP_MUTANTS } from "./backups.ts";
 import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
+import { COLD_DISK_MUTANTS } from "./cold-disk.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
@@ -38,6 +39,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EXPIRY_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...PAGE_CACHE_MUTANTS,
+  ...COLD_DISK_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...SNAPSHOT_MUTANTS,

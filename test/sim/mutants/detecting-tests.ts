@@ -275,6 +275,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "lock-overtakes-a-finish": "a lock request that overtakes the finish",
     "batches-starve-a-read": "reads and writes of a key get their turn",
   },
+  "test/sim/cluster/parked-writes.test.ts": {
+    "deposed-leader-proposes-a-parked-write": "a deposed leader refuses its parked writes",
+    "parked-write-stays-with-the-parent": "a parked write moves to the new group",
+  },
   "test/sim/cluster/page-caches.test.ts": {
     "seal-lacks-resident-pages": "after a power loss behind a seal",
     "raft-snapshot-lacks-resident-pages": "after a follower has installed a snapshot",

@@ -42,6 +42,8 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     )
     .option("--leaderless", "with leaderless keyspaces beside the others (default: the seed decides)")
     .option("--no-leaderless", "without them")
+    .option("--cold", "with disks that delay reads and slow writes down (default: the seed decides)")
+    .option("--no-cold", "without them")
     .addOption(
       new Option("--library <version>", "use a released client library (default: the current one)").choices(
         RELEASES.map(({ version }) => version),
@@ -64,6 +66,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     faults: given.faults,
     scenario: given.scenario,
     isLeaderless: given.leaderless,
+    isCold: given.cold,
     library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,

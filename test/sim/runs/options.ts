@@ -13,6 +13,8 @@ export interface SimulationOptions {
   readonly scenario: Scenario | undefined;
   /** Whether there are leaderless keyspaces beside the others. With `undefined` the seed decides. */
   readonly isLeaderless: boolean | undefined;
+  /** Whether reads of tables miss the page cache, and writes are paced. With `undefined` the seed decides. */
+  readonly isCold: boolean | undefined;
   /** The released version of the client library to use, instead of the current one. */
   readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
@@ -34,6 +36,7 @@ export const DEFAULT_OPTIONS: SimulationOptions = {
   faults: undefined,
   scenario: undefined,
   isLeaderless: undefined,
+  isCold: undefined,
   minutes: 0,
   clients: 0,
   operationsMax: Number.POSITIVE_INFINITY,
@@ -48,6 +51,7 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.scenario !== undefined) flags.push(`--scenario ${options.scenario}`);
   if (options.isLeaderless !== undefined)
     flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
+  if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);

@@ -4,6 +4,7 @@ import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/shard/snapshot/snapshot-format.ts";
 import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
+import type { ColdProfile } from "./cold-profile.ts";
 import type { SimulationOptions } from "./options.ts";
 import { drawSplits } from "./splits-profile.ts";
 import { drawTransactions } from "./transactions-profile.ts";
@@ -50,6 +51,8 @@ export interface Profile {
   readonly collectionBytes: number;
   /** Without watchers, nodes keep no history. */
   readonly watch?: WatchProfile;
+  /** Without it, no request waits for a read from the disk. */
+  readonly cold?: ColdProfile;
   readonly sizes: Pick<
     NodeOptions,
     "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"

@@ -5,7 +5,7 @@ import { type MachineOptions, SimulatedMachine } from "./machine.ts";
 
 type Choices = Pick<
   MachineOptions,
-  "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent"
+  "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "coldDisk"
 > &
   Partial<Pick<MachineOptions, "sizes">>;
 

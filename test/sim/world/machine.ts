@@ -29,6 +29,7 @@ import { digestOfReplica, type ReplicaDigest } from "../checks/replica-digest.ts
 import { NODE_LOGS } from "../faults/triggers.ts";
 import { type Damage, damageDisk, mustRefuse } from "./disk-damage.ts";
 import type { MemoryNetwork } from "./network.ts";
+import { type ColdDisk, PageCache } from "./page-cache.ts";
 import { SimulatedProcess } from "./process.ts";
 import { processFiles } from "./process-files.ts";
 
@@ -57,6 +58,8 @@ export interface MachineOptions {
   readonly repairsLeaderless?: boolean;
   /** The process ends once the cluster has removed the node, as the real one does. */
   readonly stopsWhenRemoved?: boolean;
+  /** Without it, every read blocks, and takes no time. */
+  readonly coldDisk?: ColdDisk | undefined;
   readonly sizes: Pick<
     NodeOptions,
     | "engine"
@@ -181,7 +184,8 @@ export class SimulatedMachine implements ReplySink {
     // A start may replace files.
     this.#durableLog = undefined;
     this.#mayFail = this.#disk.capacityBytes !== Number.POSITIVE_INFINITY || this.#damages.length > 0;
-    const { network, random, member, members, joins, shards, groups, replicas, sizes } = this.#options;
+    const { network, random, member, members, joins, shards, groups, replicas, sizes, coldDisk } =
+      this.#options;
     const { leaseDriftPercent = 0, lostAfterMs = DEFAULT_TIMING_OPTIONS.lostAfterMs } = this.#options;
     const process = new SimulatedProcess(network.clock, (error) => this.#failed("uncaught", error));
     process.wallOffsetMs = this.#wallOffsetMs;
@@ -195,6 +199,7 @@ export class SimulatedMachine implements ReplySink {
         if (SEGMENT.test(path)) this.#trace("deletes a segment of its log");
       },
       (path) => random.float() * this.syncMsMax + this.#heldMs(path),
+      coldDisk && new PageCache(coldDisk, process, random),
     );
     const env: Env = {
       clock: process,

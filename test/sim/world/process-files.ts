@@ -1,11 +1,12 @@
 import { FileError, type FileHandle, type FileSystem } from "../../../src/env/env.ts";
 import type { MemoryFileSystem } from "../../support/memory-fs.ts";
+import type { PageCache } from "./page-cache.ts";
 import type { SimulatedProcess } from "./process.ts";
 
 /**
  * The disk as one process sees it. It fails once the process has ended. Each sync takes `syncMs` milliseconds.
  * `beforeChange` runs before each change, and prevents it by throwing. `gone` gets the path of each file that was
- * removed or renamed.
+ * removed or renamed. Without a `cache`, files have no reads that do not wait.
  */
 export function processFiles(
   disk: MemoryFileSystem,
@@ -13,6 +14,7 @@ export function processFiles(
   beforeChange: () => void,
   gone: (path: string) => void,
   syncMs: (path: string) => number,
+  cache: PageCache | undefined,
 ): FileSystem {
   const alive = (): void => {
     if (process.isDead) throw new FileError("EIO", "this process has ended");
@@ -26,7 +28,7 @@ export function processFiles(
     open: (path, mode) => {
       if (mode === "create") changing();
       else alive();
-      return processFile(disk.open(path, mode), alive, changing, slowly);
+      return processFile(disk.open(path, mode), alive, changing, slowly, cache);
     },
     exists: (path) => {
       alive();
@@ -80,9 +82,16 @@ function processFile(
   alive: () => void,
   changing: () => void,
   slowly: (path: string) => Promise<void>,
+  cache: PageCache | undefined,
 ): FileHandle {
+  let cached = cache?.readsOf(file, () => {
+    cached = undefined;
+  });
   return {
     path: file.path,
+    get cached() {
+      return cached;
+    },
     size: () => {
       alive();
       return file.size();
@@ -103,7 +112,10 @@ function processFile(
       changing();
       file.syncNow();
     },
-    close: () => file.close(),
+    close: () => {
+      cached = undefined;
+      file.close();
+    },
     sync: async () => {
       await slowly(file.path);
       changing();
