@@ -6,6 +6,7 @@
 
 import type { Attributes } from "./attributes.ts";
 import type { KeyTrace } from "./key-trace.ts";
+import type { RangeEstimate } from "./range-estimate.ts";
 import type { DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
 
 /**
@@ -260,6 +261,8 @@ export interface Engine {
    * of each memtable, and returns whether none is left.
    */
   prepareScan(entriesMax: number): boolean;
+  /** Estimates the keys in [gte, lt). The first call for a range may read a few blocks of each table that extends beyond it. */
+  estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate;
   snapshot(): Snapshot;
   /**
    * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later reads

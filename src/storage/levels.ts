@@ -8,7 +8,7 @@
 
 import { FileError } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
-import { compareBytes } from "../lib/bytes.ts";
+import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { type Attributes, copyAttributes } from "./attributes.ts";
 import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
 import type { Cursor } from "./iterator/cursor.ts";
@@ -17,6 +17,7 @@ import { endsBefore, type KeyRange, overlap } from "./key-range.ts";
 import { type KeyTraceStep, settles, verdictOf } from "./key-trace.ts";
 import type { TableMeta } from "./manifest/manifest.ts";
 import { LEVELS } from "./manifest/manifest.ts";
+import { addEstimate, estimateTable, type RangeEstimate } from "./range-estimate.ts";
 import type { FragmentedTombstones } from "./range-tombstones/fragmented-tombstones.ts";
 import { LevelTombstones, type TombstoneSource } from "./range-tombstones/tombstone-aggregator.ts";
 import { StorageError } from "./storage-error.ts";
@@ -33,6 +34,8 @@ export class Levels {
   readonly #cache: TableCache;
   readonly #values: ValueCache;
   readonly #reads = new Float64Array(LEVELS);
+  /** By table and range, so that a repeated estimate reads nothing. */
+  readonly #estimates = new WeakMap<Table, Map<string, RangeEstimate>>();
   #version = new Version(NO_TABLES);
   /** Of all entries in tables, also of earlier ones. */
   #largestSequence = 0;
@@ -186,6 +189,22 @@ export class Levels {
       if (table !== undefined) bytes += estimated(() => bytesOfEntry(table, key, hash));
     }
     return bytes;
+  }
+
+  /** Adds the tables' part of `Engine.estimate` to `sum`. */
+  estimate(gte: Uint8Array, lt: Uint8Array, sum: RangeEstimate): void {
+    const name = `${gte.length} ${nameOfBytes(gte)}${nameOfBytes(lt)}`;
+    for (const run of this.#version.runs) {
+      for (const table of run.tables.slice(run.firstNotBelow(gte))) {
+        if (compareBytes(table.meta.smallestKey, lt) >= 0) break;
+        const known = this.#estimates.get(table) ?? new Map<string, RangeEstimate>();
+        const part = known.get(name) ?? estimateTable(table, gte, lt);
+        this.#estimates.set(table, known.set(name, part));
+        addEstimate(sum, part);
+      }
+      const first = run.tableOf(gte);
+      if (first !== undefined && newestCovering(first, gte, SEQUENCE_MAX) !== 0) return;
+    }
   }
 
   /** Estimate of the bytes that range tombstones hide in tables whose entries are all older than `sequence`. */

@@ -69,6 +69,7 @@ import { Catalog } from "./manifest/catalog.ts";
 import { metaOf } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
 import { MemtablePool } from "./memtable/memtable-pool.ts";
+import { emptyEstimate, type RangeEstimate } from "./range-estimate.ts";
 import {
   MemtableTombstones,
   TombstoneAggregator,
@@ -384,6 +385,22 @@ class LsmEngine implements DurableEngine {
       this.#flusher.sealed.every(({ memtable }) => memtable.sortSome(entriesMax)) &&
       this.#memtable.sortSome(entriesMax)
     );
+  }
+
+  estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate {
+    if (this.#health.refusal !== undefined) throw this.#health.refusal;
+    const sum = emptyEstimate();
+    // A range tombstone over the start of the range is taken to cover all of it.
+    let coveringSequence = 0;
+    for (const memtable of [
+      this.#memtable,
+      ...this.#flusher.sealed.map(({ memtable }) => memtable).reverse(),
+    ]) {
+      coveringSequence = Math.max(coveringSequence, memtable.newestCovering(gte, SEQUENCE_MAX));
+      memtable.estimate(gte, lt, coveringSequence, sum);
+    }
+    if (coveringSequence === 0) this.#levels.estimate(gte, lt, sum);
+    return sum;
   }
 
   iterate(range: ScanRange): EngineIterator {

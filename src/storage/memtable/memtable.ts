@@ -24,8 +24,9 @@ import { copyBytes } from "../../lib/copy-bytes.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { type Attributes, expiresByItself, readAttributes } from "../attributes.ts";
 import { readU32, readU64 } from "../encoding.ts";
-import { Entry, SEQUENCE_MAX } from "../entry.ts";
+import { compareEntryKey, Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
+import { addEntry, type RangeEstimate } from "../range-estimate.ts";
 import { FragmentedTombstones, mergeTombstones } from "../range-tombstones/fragmented-tombstones.ts";
 import { OPERATION_DELETE, OPERATION_DELETE_RANGE, OPERATION_HEADER_BYTES } from "../write-batch.ts";
 import { HashIndex } from "./hash-index.ts";
@@ -51,6 +52,8 @@ const RANGE_TOMBSTONE_BYTES = 256;
 const NO_SETS: readonly FragmentedTombstones[] = [];
 /** After this many newer versions of a key, a search uses the skip list instead of the chain of versions. */
 const VERSIONS_WALKED = 16;
+const ESTIMATE_SAMPLES_MAX = 1024;
+const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /** A sealed memtable in a form that another thread can receive. */
 export interface SharedMemtable {
@@ -289,6 +292,20 @@ export class Memtable {
       keys.push(arena.slice(start, start + nodes[node + KEY_LENGTH]!));
     }
     return { keys, examined };
+  }
+
+  /** Adds a sample of the entries in [gte, lt) to `sum`, without those below `coveringSequence`. It needs no sorted order. */
+  estimate(gte: Uint8Array, lt: Uint8Array, coveringSequence: number, sum: RangeEstimate): void {
+    const samples = Math.min(this.#count, ESTIMATE_SAMPLES_MAX);
+    const weight = this.#count / samples;
+    const entry = new Entry();
+    for (let i = 0; i < samples; i++) {
+      // An even stride could miss a regular pattern, such as keys that alternate with their rows of an index.
+      const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
+      this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
+      const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
+      if (isInside && entry.sequence >= coveringSequence) addEntry(sum, entry, weight);
+    }
   }
 
   /** Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether none are left. */

@@ -17,6 +17,7 @@ import type {
 } from "../../../src/storage/engine.ts";
 import { boundsOf } from "../../../src/storage/iterator/range-iterator.ts";
 import type { KeyTrace } from "../../../src/storage/key-trace.ts";
+import type { RangeEstimate } from "../../../src/storage/range-estimate.ts";
 import { invalid } from "../../../src/storage/storage-error.ts";
 
 interface Entry extends StoredEntry {
@@ -127,6 +128,15 @@ export class MemoryEngine implements Engine {
 
   strain = 0;
   unloggedBytes = 0;
+
+  estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate {
+    const inside = this.#entries.slice(lowerBound(this.#entries, gte), lowerBound(this.#entries, lt));
+    return {
+      keys: inside.length,
+      expiring: inside.filter(({ expiresAt }) => expiresAt !== 0).length,
+      bytes: inside.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
+    };
+  }
 
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {
     return this.getEntry(key);

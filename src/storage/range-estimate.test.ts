@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import { inlineBackground } from "../../test/support/inline-background.ts";
+import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { MemoryLog } from "../../test/support/server/memory-log.ts";
+import { systemClock } from "../env/system-clock.ts";
+import { utf8 } from "../lib/bytes.ts";
+import { openLsm } from "./lsm.ts";
+
+test("an estimate ignores neighbors of another size and deleted ranges, in a memtable and in tables", async () => {
+  const fs = new MemoryFileSystem();
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };
+  const engine = await openLsm(env, "/store");
+  const batch = engine.newBatch();
+  for (let i = 0; i < 8000; i++) {
+    batch.put(utf8(`a${i}`), new Uint8Array(500), i % 2 === 0 ? 0 : Number.MAX_SAFE_INTEGER);
+    batch.put(utf8(`b${i}`), new Uint8Array(0));
+  }
+  engine.writeUnlogged(batch);
+  const [a, b, c] = [utf8("a"), utf8("b"), utf8("c")];
+  for (let round = 0; round < 2; round++) {
+    expect(engine.estimate(a, b).keys).toBeWithin(7000, 9000);
+    expect(engine.estimate(a, b).expiring).toBeWithin(3000, 5000);
+    expect(engine.estimate(b, c).keys).toBeWithin(7000, 10_000);
+    expect(engine.estimate(a, c).keys).toBe(16_000);
+    await engine.flush();
+  }
+  batch.clear();
+  batch.deleteRange(a, b);
+  batch.put(utf8("a1"), a);
+  engine.writeUnlogged(batch);
+  expect(engine.estimate(a, b).keys).toBe(1);
+  await engine.flush();
+  expect(engine.estimate(a, b).keys).toBe(1);
+  await engine.close();
+});
