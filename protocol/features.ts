@@ -93,6 +93,8 @@ export const LEVELS = [
       "stepRefusals",
       /** While a disk is full, the coordinator reads keys without locks. */
       "unlockedReads",
+      /** Leaders count their keys on request, and keep the counts current. */
+      "keyCounters",
     ],
   },
 ] as const satisfies readonly {

@@ -1,6 +1,7 @@
 /** Requests and responses. `request-codec.ts` and `response-codec.ts` turn them into frames and back. */
 
 import type { AdminRequest } from "./client/admin-requests.ts";
+import type { Count, Counted } from "./client/count-messages.ts";
 import type {
   Batch,
   Call,
@@ -125,6 +126,7 @@ export type ReadRequest =
   | GetWithRevision
   | Exists
   | Scan
+  | Count
   | Ttl
   | Explain
   | OpenSnapshot
@@ -168,6 +170,8 @@ export type ClientResponse =
   | { readonly kind: "joined"; readonly cluster: JoinedCluster }
   /** To rebalance. */
   | { readonly kind: "placement"; readonly placement: PlacementStatus }
+  /** To count. */
+  | Counted
   /** To watchStart and changes. */
   | ChangePage
   | ErrorResponse;

@@ -251,6 +251,13 @@ const requests: Record<string, ClientRequest> = {
     leaseMs: 30_000,
     consistency: "linearizable",
   },
+  "count of the shards 0 to 3, exact": {
+    kind: "count",
+    shard: shardId(0),
+    shardEnd: shardId(4),
+    isExact: true,
+    consistency: "linearizable",
+  },
   "closeSnapshot 9": { kind: "closeSnapshot", snapshot: 9 },
   ping: { kind: "ping" },
   topology: ASK_TOPOLOGY,
@@ -406,6 +413,14 @@ const responses: Record<string, ClientResponse> = {
     },
   },
   unchanged: { kind: "unchanged" },
+  "counted 9 keys in the shards below 2, and paused": {
+    kind: "counted",
+    next: shardId(2),
+    state: "paused",
+    keys: 9,
+    expiring: 1,
+    bytes: 200,
+  },
   "snapshot 9 at n1": { kind: "snapshot", snapshot: 9, node: N1, address: "10.0.0.1:7001" },
   'siblings: "red" and "blue"': {
     kind: "siblings",

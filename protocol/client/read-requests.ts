@@ -138,6 +138,35 @@ export const READ_REQUESTS = {
     },
     describe: ({ start }) => `scan from ${quoteKey(start)}`,
   },
+  count: {
+    type: 24,
+    access: "read",
+    target: "shard",
+    retry: "always",
+    needsShards: true,
+    // A node may ask its own replicas for an estimate at any level.
+    featureFor: ({ isExact }) => (isExact ? "keyCounters" : undefined),
+    receiverFeature: "keyCounters",
+    byteFields: {},
+    encode(writer, request) {
+      beginKeyBody(writer, 4, request);
+      writer.uint(request.shard);
+      writer.uint(request.shardEnd - 1);
+      writer.bool(request.isExact);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 4);
+      const shard = decodeShard(reader);
+      const shardEnd = shardId(decodeShard(reader) + 1);
+      if (shardEnd <= shard) reader.refuse("an empty range of shards");
+      const isExact = reader.bool();
+      const consistency = decodeConsistency(reader);
+      return { kind: "count", shard, shardEnd, isExact, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+    describe: ({ shard }) => `a count of the keys of shard ${shard}`,
+  },
   ttl: {
     type: 19,
     ...KEY_READ,

@@ -5,11 +5,12 @@ import { type ByteWriter, CborReader } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import { ERRORS, errorName, ProtocolError } from "../errors.ts";
 import { beginFrame, endFrame, FLAG_CLOCK, type Frame } from "../frame.ts";
-import { isNodeId } from "../ids.ts";
+import { isNodeId, shardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../limits.ts";
 import type { ClientResponse, ErrorResponse, KeyValue, LeaderHint } from "../messages.ts";
 import { clockOf, setClock, setTime, timeOf } from "./causal-clock.ts";
+import { COUNT_STATES } from "./count-messages.ts";
 import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
 import { keyspacesSchema } from "./keyspaces.ts";
 import { expectItems } from "./request-fields.ts";
@@ -40,6 +41,7 @@ export const RESPONSE_TYPES = {
   joined: 139,
   placement: 141,
   siblings: 145,
+  counted: 146,
   changes: 150,
   error: 191,
 } as const satisfies Record<ClientResponse["kind"], number>;
@@ -123,6 +125,14 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
       writer.text(response.node);
       writer.text(response.address);
       return;
+    case "counted":
+      writer.arrayHeader(5);
+      writer.uint(response.next);
+      writer.uint(COUNT_STATES.indexOf(response.state));
+      writer.uint(response.keys);
+      writer.uint(response.expiring);
+      writer.uint(response.bytes);
+      return;
     case "topology":
       writer.append(encodeObject(response.topology));
       return;
@@ -193,6 +203,20 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
       const snapshot = reader.uint();
       const { node, address } = decodeAddress(reader);
       return { kind: "snapshot", snapshot, node, address };
+    }
+    case RESPONSE_TYPES.counted: {
+      expectItems(reader, 5);
+      const next = shardId(reader.uint());
+      const number = reader.uint();
+      const state = COUNT_STATES[number] ?? reader.refuse(`the state ${number} of a count`);
+      return {
+        kind: "counted",
+        next,
+        state,
+        keys: reader.uint(),
+        expiring: reader.uint(),
+        bytes: reader.uint(),
+      };
     }
     case RESPONSE_TYPES.changes:
       return decodeChangePage(reader);

@@ -120,6 +120,9 @@ export class Coordinator {
       case "scan":
         this.#scan(request, sets, levelOfRead(request.consistency, settings), reply);
         return;
+      case "count":
+        reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no counters; scan it"));
+        return;
       case "restoreData":
         restoreRecords({ context: this.#context, writes: this.#writes }, request, sets, settings, reply);
         return;

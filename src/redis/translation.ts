@@ -2,8 +2,10 @@
  * A command as native requests. A connection sends them to any shards or to a leaderless keyspace. In MULTI, a pipeline or a script, the
  * same requests execute on the transaction.
  */
+import type { Count } from "../../protocol/client/count-messages.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { DataRead, DataWrite } from "../data/requests.ts";
 import type { Work } from "../data/work-meter.ts";
 import type { Clock, Random } from "../env/env.ts";
@@ -16,7 +18,7 @@ import type { ScanCursors } from "./scan/scan-cursors.ts";
 export type Translate = (args: Arguments, scope: Scope) => Translation;
 /** One request, several, or none. */
 export type Translation = SingleRequest | RequestSeries | WriteReply;
-export type NativeRequest = DataRead | DataWrite;
+export type NativeRequest = DataRead | DataWrite | Count;
 export type WriteReply = (reply: Reply) => void;
 
 export interface SingleRequest {
@@ -53,6 +55,8 @@ export interface Scope {
   listedShards(): readonly ShardId[];
   /** Whether one scan of all shards covers exactly the listed ones, and saves a round trip for each. */
   prefersMergedScans(): boolean;
+  /** The listed shards, in ranges within one group each, if their leaders can count keys. A transaction has to scan. */
+  countedRanges?(): readonly ShardRange[] | undefined;
   shardOf(key: Uint8Array): ShardId;
 }
 

@@ -102,6 +102,12 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { ...scan, keysOnly: false }, command: "scan", keyUse: "read" },
       { request: { ...scan, keysOnly: true }, command: "scan", keyUse: "some" },
     ],
+    count: [
+      {
+        request: { keyspace, shard, shardEnd: shardId(shard + 1), isExact: true, consistency },
+        isInternal: true,
+      },
+    ],
     openSnapshot: [{ request: { keyspace, shard, leaseMs: 1, consistency }, command: "scan" }],
     watchStart: [
       {

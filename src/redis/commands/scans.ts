@@ -11,6 +11,7 @@ import type { CommandRow } from "../command.ts";
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import type { Reply } from "../reply.ts";
 import { writeItems } from "../reply.ts";
+import { countSeries } from "../scan/count.ts";
 import { MergedKeys } from "../scan/merged-keys.ts";
 import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
 import type { Scope, Translation } from "../translation.ts";
@@ -42,8 +43,8 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly", "fast"],
     group: "server",
     tips: ["request_policy:all_shards", "response_policy:agg_sum"],
-    summary: "Returns the number of keys. It counts them one by one.",
-    translate: countKeys,
+    summary: "Returns the number of keys. The first call in ten minutes counts them one by one.",
+    translate: (_args, scope) => countSeries(scope),
   },
   {
     name: "randomkey",
@@ -120,14 +121,6 @@ function listKeys(args: Arguments, scope: Scope): Translation {
       if (globMatches(pattern, key, scope.work)) found.add(keep(key));
     });
     return found;
-  });
-}
-
-function countKeys(_args: Arguments, scope: Scope): Translation {
-  return scanSeries(function* () {
-    let count = 0;
-    yield* scanListed(scope, ALL_KEYS, () => void count++);
-    return (reply: Reply) => reply.integer(count);
   });
 }
 

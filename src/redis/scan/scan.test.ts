@@ -30,7 +30,7 @@ async function startNodes(count: number, redirect: "forward" | "moved"): Promise
     const topology: Topology = { version: 1, view: 1, clusterId: "c1", nodes, shards };
     handler.topology = topology;
     handler.execute = (request, sink, requestId, routing) =>
-      (request.kind === "scan" ? servers[0]!.handler : handler).release({
+      (request.kind === "scan" || request.kind === "count" ? servers[0]!.handler : handler).release({
         request,
         sink,
         requestId,

@@ -22,6 +22,7 @@ import { readUnlocked } from "../locks/unlocked-read.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { Overlay } from "../write/overlay.ts";
+import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
 import { MergedScans } from "./merged-scans.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
@@ -96,6 +97,8 @@ export class GroupReader {
     const transaction = this.#transaction;
     let response: ClientResponse;
     switch (request.kind) {
+      case "count":
+        return countKeys(machine.data, request, time);
       case "explain":
         return this.#explain(home, request, time);
       case "watchStart":
@@ -131,9 +134,12 @@ export class GroupReader {
     return transaction.metOverdueKey ? undefined : response;
   }
 
-  /** Does a short step of the sorting that the first scan after many writes needs. Returns whether a scan can begin without a delay. */
-  prepareScan(): boolean {
-    return this.#deps.machine.data.prepareScan(SORTED_ENTRIES_PER_STEP);
+  /** Does a short step of the sorting that the first scan after many writes needs. Returns whether the request can begin without a delay. */
+  prepareScan(request: ReadRequest): boolean {
+    const { data } = this.#deps.machine;
+    return (
+      (request.kind === "count" && !scansKeys(data, request)) || data.prepareScan(SORTED_ENTRIES_PER_STEP)
+    );
   }
 
   /** The command that the reads since the last call wait for, if any. */
@@ -147,6 +153,7 @@ export class GroupReader {
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
     if (request.kind === "scan" && request.shardEnd !== undefined)
       return shardsIn(shardRange(home, request.shardEnd));
+    if (request.kind === "count") return countedShards(this.#deps.machine.data, request);
     if (request.kind === "watchStart" && !request.cursor?.length)
       return shardsIn(this.#deps.machine.data.shards);
     return request.kind === "openSnapshot" ? [home] : [];

@@ -27,6 +27,7 @@ import { LOCKED } from "../locks/lock-table.ts";
 import { LockWaits, lockDeadlineOf, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
+import { COUNTED_ENTRIES_PER_STEP } from "./count-keys.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
@@ -169,7 +170,7 @@ export class ReadPath {
   ): boolean {
     const { stats } = this.#deps;
     const response =
-      request.kind === "scan" || request.kind === "query"
+      request.kind === "scan" || request.kind === "count" || request.kind === "query"
         ? undefined
         : this.#read(home, request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
     if (response === undefined || response === ON_DISK || costOf(response) > LONG_BYTES) {
@@ -313,7 +314,11 @@ export class ReadPath {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
     const { read, checksClockExpiry, isStale, preparations = 0 } = postponed;
-    if (isScan(read.request) && preparations < PREPARATIONS_MAX && !this.#deps.reader.prepareScan()) {
+    if (
+      isScan(read.request) &&
+      preparations < PREPARATIONS_MAX &&
+      !this.#deps.reader.prepareScan(read.request)
+    ) {
       turn.bytesLeft = 0;
       this.#postponed.push({ ...postponed, preparations: preparations + 1 });
       return;
@@ -502,13 +507,15 @@ export class ReadPath {
 }
 
 function isScan({ kind }: ReadRequest): boolean {
-  return kind === "scan" || kind === "watchStart";
+  return kind === "scan" || kind === "count" || kind === "watchStart";
 }
 
 /** How long the response is, as a measure for the time that it takes. */
 function costOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
   if (response.kind === "changes") return ENTRY_BYTES + 4 * response.body.length;
+  if (response.kind === "counted")
+    return ENTRY_BYTES * (response.state === "done" ? 1 : COUNTED_ENTRIES_PER_STEP);
   if (response.kind !== "entries") return 0;
   let bytes = response.entries.length * ENTRY_BYTES;
   for (const { value } of response.entries) bytes += value.length;

@@ -90,7 +90,10 @@ export class ApplyBuffer {
   }
 
   /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */
-  reader(): Pick<Engine, "getEntry" | "getEntryAtOnce" | "iterate" | "prepareScan" | "trace" | "snapshot"> {
+  reader(): Pick<
+    Engine,
+    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "prepareScan" | "trace" | "snapshot"
+  > {
     this.commit();
     return this.#engine;
   }

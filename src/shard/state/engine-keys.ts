@@ -14,7 +14,7 @@
  * prefix is a prefix of another one, and the common ones cost one byte.
  */
 
-import { type GroupId, type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
+import { type GroupId, type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { readUint, writeUint } from "../../lib/big-endian.ts";
@@ -67,6 +67,10 @@ export function spanOfShards({ first, end }: ShardRange): readonly [gte: Uint8Ar
 /** The number of bytes that precede a key of this keyspace in its engine key. */
 export function prefixBytesOf(keyspace: KeyspaceId | undefined): number {
   return (keyspace ?? 0) <= SHORT_KEYSPACE_MAX ? DATA_PREFIX_BYTES + 1 : PREFIX_BYTES_MAX;
+}
+
+export function shardOfEngineKey(engineKey: Uint8Array): ShardId {
+  return shardId(readUint(engineKey, 1, 2));
 }
 
 /** The keyspace and the key in the engine key of a value. The key is borrowed. */

@@ -10,11 +10,13 @@ import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot, StoredEntry } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
+import type { RangeEstimate } from "../../storage/range-estimate.ts";
 import { type DiskReads, NOT_IN_MEMORY } from "../../storage/table/disk-reads.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, type Generation, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
+import { KeyCounters } from "./key-counters.ts";
 import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
@@ -31,6 +33,7 @@ const ABSORBED_BYTES = 128;
 /** The keys of a group after its applied log entries: in the node's engine, and in its resident pages (`resident-pages.ts`). */
 export class GroupData {
   readonly expiry: ExpiryIndex;
+  readonly counters: KeyCounters;
   /**
    * The positions (`positions.ts`) whose keys may have dependents: pages of collections, or rows of the expiry index. A write must remove
    * the dependents of the value that it replaces. In other positions it need not even read that value.
@@ -59,6 +62,7 @@ export class GroupData {
     this.#keys = keys;
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
+    this.counters = new KeyCounters(keys, buffer);
     // A group of several shards never logs legacy commands, which name no shard.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
@@ -102,6 +106,7 @@ export class GroupData {
     upper.revision = this.revision;
     upper.latestDeadlineMs = this.latestDeadlineMs;
     upper.withDependents = new Set(this.#forget((position) => shardAt(position) >= at));
+    this.counters.remove((position) => shardAt(position) >= at, upper.counters);
     this.#shards = { first, end: at };
     return upper;
   }
@@ -189,7 +194,9 @@ export class GroupData {
   }
 
   /** Whether `apply` may look up a key or a page for the mutation. */
-  readsFor({ kind }: Mutation): boolean {
+  readsFor(mutation: Mutation): boolean {
+    const { kind } = mutation;
+    if (kind === "put" || kind === "delete") return this.counters.covers(mutation);
     return kind === "splice" || kind === "setDeadline" || kind === "editPage";
   }
 
@@ -237,6 +244,11 @@ export class GroupData {
     return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
   }
 
+  /** See `Engine.estimate`. */
+  estimate(shard: ShardId, keyspace: KeyspaceId | undefined): RangeEstimate {
+    return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace));
+  }
+
   /** See `Engine.prepareScan`. */
   prepareScan(entriesMax: number): boolean {
     return this.#buffer.reader().prepareScan(entriesMax);
@@ -270,19 +282,13 @@ export class GroupData {
     switch (mutation.kind) {
       case "put": {
         const { value, deadline, isCollection } = mutation;
-        this.#buffer.put(
-          this.#replace(this.#changing(mutation)),
-          value,
-          deadline,
-          this.revision,
-          isCollection,
-        );
+        this.#put(this.#replace(this.#changing(mutation)), value, deadline, this.revision, isCollection);
         this.#moveDeadline(mutation, mutation.indexedDeadline, deadline, fieldExpiryOf(mutation));
         return;
       }
       case "delete":
         this.watched(mutation.shard).deletedAt = this.revision;
-        this.#buffer.delete(this.#replace(this.#changing(mutation)));
+        this.#delete(this.#replace(this.#changing(mutation)));
         this.#moveDeadline(mutation, mutation.indexedDeadline, 0);
         return;
       case "splice":
@@ -309,7 +315,7 @@ export class GroupData {
     for (const [name, entry] of this.#edited) {
       const { value, expiresAt, revision, isCollection } = entry;
       this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);
-      this.#buffer.put(bytesOfName(name), value, expiresAt, revision, isCollection);
+      this.#put(bytesOfName(name), value, expiresAt, revision, isCollection);
       this.rewrittenBytes += value.length;
     }
     this.#edited.clear();
@@ -323,16 +329,35 @@ export class GroupData {
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
     this.watched(shard).deletedAt = this.revision;
-    const forgotten = this.#forget((position) => {
+    const isDeleted = (position: number): boolean => {
       const keyspace = keyspaceAt(position) ?? 0;
       return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
-    });
+    };
+    this.counters.remove(isDeleted);
+    const forgotten = this.#forget(isDeleted);
     if (forgotten.length > 0) this.writeBack();
     for (const section of forgotten.length > 0 ? Object.values(SECTIONS) : [SECTIONS.values]) {
       const [gte] = this.#keys.keyspaceSpan(shard, first, section);
       const [, lt] = this.#keys.keyspaceSpan(shard, last, section);
       this.#buffer.deleteRange(gte, lt);
     }
+  }
+
+  #put(
+    engineKey: Uint8Array,
+    value: Uint8Array,
+    expiresAt: number,
+    revision: number,
+    isCollection = false,
+  ): void {
+    if (!this.counters.isEmpty)
+      this.counters.beforeWrite(engineKey, { value, expiresAt, revision, isCollection });
+    this.#buffer.put(engineKey, value, expiresAt, revision, isCollection);
+  }
+
+  #delete(engineKey: Uint8Array): void {
+    if (!this.counters.isEmpty) this.counters.beforeWrite(engineKey, undefined);
+    this.#buffer.delete(engineKey);
   }
 
   /** Removes positions from `withDependents`, and returns them. */

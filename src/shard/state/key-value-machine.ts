@@ -120,6 +120,7 @@ export class KeyValueMachine implements StateMachine {
     const { data } = this;
     const isOwn = receiver !== undefined;
     let legacy: LegacyReplay | undefined;
+    data.counters.dropUnused(timeMs);
     for (let command = commands.next(); command !== undefined; command = commands.next()) {
       if (command.kind === "effects") this.#applyEffects(command, timeMs, isOwn);
       else if (command.kind === "keepKeyspaces") {
@@ -142,6 +143,8 @@ export class KeyValueMachine implements StateMachine {
           broken(
             `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
           );
+        // The command may write a key that expires without a mutation.
+        data.counters.clear();
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
         this.#applyMutations(mutations, 0, timeMs, isOwn);
@@ -218,6 +221,7 @@ export class KeyValueMachine implements StateMachine {
     const { data } = this;
     // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
     data.writeBack();
+    data.counters.clear();
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);

@@ -207,6 +207,9 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     shard: optional(shard),
     snapshot: optional(wholeNumber),
   }),
+  fc
+    .record({ kind: fc.constant("count" as const), keyspace, shard, isExact: fc.boolean(), consistency })
+    .map((count) => ({ ...count, shardEnd: shardId(count.shard + 1) })),
   fc.record({
     kind: fc.constant("openSnapshot" as const),
     keyspace,
@@ -584,6 +587,14 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     isCut: fc.boolean(),
     cursor: optional(bytes),
     body: bytes,
+  }),
+  fc.record({
+    kind: fc.constant("counted" as const),
+    next: shard,
+    state: fc.constantFrom("done" as const, "paused" as const, "needsScan" as const),
+    keys: wholeNumber,
+    expiring: wholeNumber,
+    bytes: wholeNumber,
   }),
   fc.record({ kind: fc.constant("snapshot" as const), snapshot: wholeNumber, node, address: text }),
   fc.record({

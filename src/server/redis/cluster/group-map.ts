@@ -1,3 +1,5 @@
+import type { ShardId } from "../../../../protocol/ids.ts";
+import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 
 /** In place of a group: the keys may belong to several. */
@@ -18,6 +20,17 @@ export class GroupMap {
 
   get canSplit(): boolean {
     return this.count < this.#groupOfShard.length;
+  }
+
+  /** Joins ascending shards into the fewest ranges that each lie in one group. */
+  rangesOf(shards: readonly ShardId[]): readonly ShardRange[] {
+    const ranges: ShardRange[] = [];
+    for (const shard of shards) {
+      const continues =
+        ranges.at(-1)?.end === shard && this.#groupOfShard[shard] === this.#groupOfShard[shard - 1];
+      ranges.push(shardRange(continues ? ranges.pop()!.first : shard, shard + 1));
+    }
+    return ranges;
   }
 
   groupOfKey(key: Uint8Array): number {

@@ -123,13 +123,14 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // A scan covers all shards, also those that this node has no replica of. A stale value could be cached after its invalidation.
+  // A scan or a count covers all shards, also those that this node has no replica of. A stale value could be cached after its invalidation.
   if (
     readsStale &&
     client.tracker === undefined &&
     "consistency" in request &&
     request.consistency === "linearizable" &&
-    request.kind !== "scan"
+    request.kind !== "scan" &&
+    request.kind !== "count"
   ) {
     result = { ...result, consistency: "stale" } as ClientRequest;
   }

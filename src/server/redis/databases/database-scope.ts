@@ -1,6 +1,7 @@
 /** Which shards hold the keys of a database, as far as the client's node knows. */
 import { type ShardId, shardId } from "../../../../protocol/ids.ts";
 import type { Keyspace, Topology } from "../../../../protocol/messages.ts";
+import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import type { Work } from "../../../data/work-meter.ts";
 import { CommandError, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
@@ -55,6 +56,16 @@ export class DatabaseScope implements Scope {
   prefersMergedScans(): boolean {
     if (this.#database?.mode === "quorum" || this.listedShards().length < 2) return false;
     return this.node.cluster.groupsOf(this.#database).count === 1;
+  }
+
+  countedRanges(): readonly ShardRange[] | undefined {
+    return this.node.features.isActive("keyCounters") ? this.listedRanges() : undefined;
+  }
+
+  /** The listed shards, in ranges within one group each. `undefined`: the database is leaderless. */
+  listedRanges(): readonly ShardRange[] | undefined {
+    if (this.#database?.mode === "quorum") return undefined;
+    return this.node.cluster.groupsOf(this.#database).rangesOf(this.listedShards());
   }
 
   shardOf(key: Uint8Array): ShardId {

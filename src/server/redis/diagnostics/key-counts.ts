@@ -1,22 +1,26 @@
-import { decodeResult, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
-import type { LocalCall } from "../../../../protocol/client/local-pipeline.ts";
-import type { RequestHandler } from "../../../../protocol/client/request-handler.ts";
-import { shardId } from "../../../../protocol/ids.ts";
-import { keyAfter } from "../../../../protocol/key-after.ts";
-import { SCAN_ENTRIES_MAX } from "../../../../protocol/limits.ts";
-import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../../protocol/messages.ts";
-import type { Clock, Log } from "../../../env/env.ts";
+import type { Counted } from "../../../../protocol/client/count-messages.ts";
+import type { Routing } from "../../../../protocol/client/request-handler.ts";
+import type { ShardId } from "../../../../protocol/ids.ts";
+import type { ClientRequest, ClientResponse, Keyspace, KeyValue } from "../../../../protocol/messages.ts";
+import type { ScanPage } from "../../../data/transaction.ts";
+import type { Log } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { type Access, SERVER } from "../../../net/access.ts";
+import { SERVER } from "../../../net/access.ts";
 import { HAS_EXPIRING_FIELDS } from "../../../redis/commands/field-expiry-step.ts";
-import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
-import { isDatabase, shardOfDatabase } from "../databases/databases.ts";
+import { ALL_KEYS, scanRange } from "../../../redis/scan/scan.ts";
+import { addEstimate, emptyEstimate, type RangeEstimate } from "../../../storage/range-estimate.ts";
+import { requestOf } from "../connection/requests.ts";
+import type { ServerContext } from "../context.ts";
+import { DatabaseScope } from "../databases/database-scope.ts";
+import { isDatabase } from "../databases/databases.ts";
 
 /** A database with keys. */
 export interface DatabaseCount {
   /** 0 to 15. */
   readonly database: string;
+  /** An estimate, if the database is large and has no counters. */
   readonly keys: number;
   /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
   readonly expiring: number;
@@ -25,25 +29,20 @@ export interface DatabaseCount {
   readonly withExpiringFields: number;
 }
 
-interface CountedServer {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly handler: RequestHandler;
-  readonly access: Pick<Access, "isOpen">;
-  readonly cluster: Pick<ClusterMap, "self" | "topology">;
-  readonly redirect: RedirectMode;
-}
+type CountedServer = ServerContext & { readonly log: Log };
 
-/** INFO waits this long for new counts, and then returns the last ones. */
-const WAIT_MS = 20;
-/** A store with at most this many keys, which are counted within this time, is counted for each INFO. */
-const SMALL_KEYS_MAX = 1_000;
-const SMALL_WAIT_MS = 250;
-/** Counting reads all keys, so it pauses for this many times as long as it takes. */
+/** INFO waits this long for new counts, and then returns the last ones. After such a delay it waits only briefly, until a pass is fast again. */
+const WAIT_MS = 500;
+const SHORT_WAIT_MS = 20;
+/** A slow pass is followed by a pause of this many times its duration. */
 const PAUSES = 20;
+/** A database within these limits is scanned. */
+const SMALL = { keys: 10_000, bytes: 8 * 1024 * 1024 };
+/** Of a larger one, at most this many keys are scanned, as a sample. */
+const SAMPLED_KEYS_MAX = 256;
+/** An estimate may count a key several times. */
+const OVERESTIMATE_MAX = 4;
 const SAMPLES_MAX = 64;
-/** An upper bound of what the encoding of a query adds to its step. */
-const HEADER_BYTES = 256;
 
 /** How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that this node leads. */
 export class KeyCounts {
@@ -52,7 +51,7 @@ export class KeyCounts {
   #counting: Promise<void> | undefined;
   /** The pass that starts when the current one ends. */
   #following: Promise<void> | undefined;
-  #isSmall = true;
+  #isFast = true;
   #nextMs = Number.NEGATIVE_INFINITY;
 
   constructor(server: CountedServer) {
@@ -64,16 +63,16 @@ export class KeyCounts {
     return this.#counts;
   }
 
-  /** The current counts of a small store, and the latest ones of a large store. */
+  /** The current counts, or the last ones while counting is slow. */
   async latest(): Promise<readonly DatabaseCount[]> {
     const { clock } = this.#server;
-    const isSmall = this.#isSmall;
-    if (!isSmall && clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
-    const counting = isSmall ? this.#newCount() : this.#counting;
+    const isFast = this.#isFast;
+    if (!isFast && clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
+    const counting = isFast ? this.#newCount() : this.#counting;
     if (counting !== undefined) {
       const late = Promise.withResolvers<void>();
-      const timer = clock.timer(isSmall ? SMALL_WAIT_MS : WAIT_MS, () => {
-        if (this.#counting !== undefined) this.#isSmall = false;
+      const timer = clock.timer(isFast ? WAIT_MS : SHORT_WAIT_MS, () => {
+        if (this.#counting !== undefined) this.#isFast = false;
         late.resolve();
       });
       await Promise.race([counting, late.promise]);
@@ -90,7 +89,7 @@ export class KeyCounts {
     }
     this.#following ??= this.#counting.then(() => {
       this.#following = undefined;
-      if (this.#isSmall) this.#counting ??= this.#countAll();
+      if (this.#isFast) this.#counting ??= this.#countAll();
       return this.#counting;
     });
     return this.#following;
@@ -105,8 +104,7 @@ export class KeyCounts {
       this.#server.log.debug("cannot count the keys now", { error });
     }
     const endedMs = clock.nowMs();
-    const keys = this.#counts.reduce((sum, count) => sum + count.keys, 0);
-    this.#isSmall = keys <= SMALL_KEYS_MAX && endedMs - startedMs < SMALL_WAIT_MS;
+    this.#isFast = endedMs - startedMs < WAIT_MS;
     this.#nextMs = endedMs + PAUSES * (endedMs - startedMs);
     this.#counting = undefined;
   }
@@ -123,38 +121,17 @@ export class KeyCounts {
   }
 
   async #count(database: string, keyspace: Keyspace | undefined): Promise<DatabaseCount> {
-    const { cluster, redirect } = this.#server;
-    const shards = cluster.topology()?.shards ?? [];
-    const only = shardOfDatabase(keyspace, shards.length);
+    const scope = new DatabaseScope(this.#server, keyspace);
+    const estimate = await this.#estimate(scope, keyspace);
     const sample = new Sample();
     const hashes = new Sample();
-    for (const [shard, { leader }] of shards.entries()) {
-      if ((only !== undefined && shard !== only) || (redirect === "moved" && leader !== cluster.self))
-        continue;
-      let start: Uint8Array | undefined = new Uint8Array(0);
-      while (start !== undefined) {
-        const scan: Scan = {
-          kind: "scan",
-          start,
-          end: undefined,
-          limit: SCAN_ENTRIES_MAX,
-          keysOnly: true,
-          withTypes: true,
-          consistency: "stale",
-          shard: shardId(shard),
-          keyspace: keyspace?.id,
-        };
-        start = await this.#ask(scan, (response) => {
-          if (response.kind !== "entries") return undefined;
-          for (const { key, type } of response.entries) {
-            sample.add(key);
-            if (type === "hash") hashes.add(key);
-          }
-          const last = response.more ? response.entries.at(-1) : undefined;
-          return last === undefined ? undefined : keyAfter(last.key);
-        });
-      }
-    }
+    const share = await this.#scan(scope.listedShards(), keyspace, scanLimit(estimate), ({ key, type }) => {
+      sample.add(key);
+      if (type === "hash") hashes.add(key);
+    });
+    const known = share === 1 ? undefined : estimate;
+    const keys = Math.round(Math.max(sample.count, known?.keys ?? sample.count / share));
+    const scale = keys / Math.max(1, sample.count);
     let expiring = 0;
     let leftMs = 0;
     for (const { key } of sample.kept) {
@@ -170,27 +147,69 @@ export class KeyCounts {
     for (const { key } of hashes.kept) if (await this.#hasExpiringFields(key, keyspace)) withExpiringFields++;
     return {
       database,
-      keys: sample.count,
-      expiring: sample.extrapolate(expiring),
+      keys,
+      expiring: Math.min(keys, known?.expiring ?? sample.extrapolate(expiring * scale)),
       averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
-      withExpiringFields: hashes.extrapolate(withExpiringFields),
+      withExpiringFields: hashes.extrapolate(withExpiringFields * scale),
     };
+  }
+
+  /** From counters, or else from the engines. `undefined`: the database is leaderless, or a replica cannot be asked. */
+  async #estimate(scope: DatabaseScope, keyspace: Keyspace | undefined): Promise<RangeEstimate | undefined> {
+    const ranges = scope.listedRanges();
+    if (ranges === undefined) return undefined;
+    // Other nodes may not know the request yet.
+    const routing = this.#server.features.isActive("keyCounters") ? "forward" : "redirect";
+    const sum = emptyEstimate();
+    for (const { first, end } of ranges) {
+      for (let shard = first; shard < end; ) {
+        const counted = await this.#ask(
+          {
+            kind: "count",
+            shard,
+            shardEnd: end,
+            isExact: false,
+            consistency: "stale",
+            keyspace: keyspace?.id,
+          },
+          (response) => response as Counted,
+          routing,
+        ).catch(() => undefined);
+        if (counted === undefined) return undefined;
+        addEstimate(sum, counted);
+        shard = counted.next;
+      }
+    }
+    return sum;
+  }
+
+  /** Visits up to `limit` keys. Returns the share of the shards that it has read, of which an unfinished one counts half. */
+  async #scan(
+    shards: readonly ShardId[],
+    keyspace: Keyspace | undefined,
+    limit: number,
+    visit: (entry: KeyValue) => void,
+  ): Promise<number> {
+    // One more key shows whether the limit is exceeded.
+    let left = limit + 1;
+    for (const [finished, shard] of shards.entries()) {
+      const scanning = scanRange({ ...ALL_KEYS, shard, limit: left }, (entry) => {
+        left--;
+        visit(entry);
+      });
+      let step = scanning.next();
+      while (!step.done) {
+        const scan = { ...step.value, consistency: "stale", keyspace: keyspace?.id } as const;
+        step = await this.#ask(scan, (response) => scanning.next(response as ScanPage));
+      }
+      if (left <= 0) return (finished + 0.5) / shards.length;
+    }
+    return 1;
   }
 
   /** A replica on a node of an earlier version does not know the step. Its error must not cost the other counts. */
   #hasExpiringFields(key: Uint8Array, keyspace: Keyspace | undefined): Promise<boolean> {
-    const step = [HAS_EXPIRING_FIELDS, key];
-    const request: LocalCall = {
-      kind: "query",
-      consistency: "stale",
-      key,
-      keyspace: keyspace?.id,
-      commands: new Uint8Array(0),
-      isTransaction: false,
-      isPipeline: true,
-      protocolVersion: 2,
-      pipeline: { database: undefined, scripts: [], steps: [step], bytes: HEADER_BYTES + sizeOfStep(step) },
-    };
+    const request = { ...requestOf(key, [HAS_EXPIRING_FIELDS, key], "stale"), keyspace: keyspace?.id };
     return this.#ask(
       request,
       (response) =>
@@ -199,16 +218,30 @@ export class KeyCounts {
   }
 
   /** Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is an error. */
-  #ask<T>(request: ClientRequest, use: (response: ClientResponse) => T): Promise<T> {
+  #ask<T>(
+    request: ClientRequest,
+    use: (response: ClientResponse) => T,
+    routing: Routing = "forward",
+  ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const reply = (_requestId: number, response: ClientResponse): void => {
       if (response.kind === "error") reject(new Error(response.message));
       else resolve(use(response));
     };
     const { access, handler } = this.#server;
-    handler.execute(access.isOpen ? request : withCaller(request, SERVER), { reply }, 0, "forward");
+    handler.execute(access.isOpen ? request : withCaller(request, SERVER), { reply }, 0, routing);
     return promise;
   }
+}
+
+/** How many keys to scan in a database of about this size. */
+function scanLimit(estimate: RangeEstimate | undefined): number {
+  if (estimate === undefined) return SMALL.keys;
+  const isSmall =
+    estimate.keys <= OVERESTIMATE_MAX * SMALL.keys && estimate.bytes <= OVERESTIMATE_MAX * SMALL.bytes;
+  // The bytes may belong to deleted keys. Then the estimate has few keys, and a sample may still find all of them.
+  const fitting = Math.ceil((SMALL.bytes * estimate.keys) / estimate.bytes) || SAMPLED_KEYS_MAX;
+  return isSmall ? SMALL.keys : Math.min(SAMPLED_KEYS_MAX, fitting);
 }
 
 /**
