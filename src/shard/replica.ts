@@ -82,6 +82,7 @@ import type { EarlyMessage } from "./split/pending-splits.ts";
 import type { SplitRequest } from "./split/split-proposer.ts";
 import { type ChildState, Splitter } from "./split/splitter.ts";
 import { splitIn } from "./state/command-batch.ts";
+import type { KeyCounters } from "./state/key-counters.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
 import type { BatchWrite } from "./write/group-write.ts";
 import { revisionAt } from "./write/restore-steps.ts";
@@ -309,6 +310,11 @@ export class Replica {
   currentTime(): { clockMs: number; wallMs: number } {
     const { timeMs: clockMs, wallMs } = this.#writes;
     return { clockMs, wallMs };
+  }
+
+  /** `undefined` for the system group. */
+  get counters(): KeyCounters | undefined {
+    return this.#deps.splits?.machine.data.counters;
   }
 
   /** For a backup of a data group. The data matches `appliedIndex` between turns. */

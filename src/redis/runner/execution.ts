@@ -10,6 +10,7 @@ import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts
 import { mergeParts, partLimit } from "../../data/scan-pages.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
+import { broken } from "../../lib/assert.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
@@ -379,6 +380,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #request(request: NativeRequest, nesting: Nesting | undefined): ClientResponse {
+    if (request.kind === "count") broken("a transaction must count its keys with a scan");
     // Check the permissions again for the request, because the arguments of a command such as SCAN do not name the keys that it reads.
     const denial = this.#permissions && authorizeKeys(this.#permissions, request, true);
     if (denial !== undefined) {

@@ -17,11 +17,12 @@ const FOUND_BYTES_MAX = 16 * 1024 * 1024;
 const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
-/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. */
+/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. `triesAll`: see `SAMPLES`. */
 export function prefetch<Item>(
   data: GroupData,
   items: readonly Item[],
   read: (item: Item) => Uint8Array | undefined,
+  triesAll = false,
 ): void {
   const { disk } = data;
   if (disk === undefined || items.length === 0) return;
@@ -36,8 +37,8 @@ export function prefetch<Item>(
     }
   };
   data.onMiss = CONTINUE;
-  if (!disk.isCold) readEvery(Math.ceil(items.length / SAMPLES));
-  if (disk.isCold) readEvery(1);
+  if (!triesAll && !disk.isCold) readEvery(Math.ceil(items.length / SAMPLES));
+  if (triesAll || disk.isCold) readEvery(1);
   data.onMiss = undefined;
 }
 
