@@ -87,10 +87,7 @@ export class Hints {
     this.#end(id);
     this.#context.store.batch.delete(delivery.hint);
     // The next ones at once, instead of with the next call of `deliver`; but not one by one.
-    this.#timer ??= this.#context.clock.timer(1, () => {
-      this.#timer = undefined;
-      this.deliver();
-    });
+    this.#deliverSoon();
     return true;
   }
 
@@ -104,6 +101,13 @@ export class Hints {
 
   disconnected(node: NodeId): void {
     for (const [id, delivery] of this.#underWay) if (delivery.node === node) this.#end(id);
+  }
+
+  #deliverSoon(): void {
+    this.#timer ??= this.#context.clock.timer(1, () => {
+      this.#timer = undefined;
+      this.deliver();
+    });
   }
 
   #deliverTo(node: NodeId): void {
@@ -129,14 +133,19 @@ export class Hints {
       if (!isOver && sets === undefined) continue;
       if (isOver || sets === undefined || !sets.has(node)) {
         store.batch.delete(hint);
-        continue;
+      } else {
+        underWay++;
+        const id = this.#takeId();
+        this.#underWay.set(id, { node, hint, name, startedMs: clock.nowMs() });
+        this.#ids.set(name, id);
+        const { key, keyspace, shard } = place;
+        send(node, { kind: "write", id, shard, version: sets.version, keyspace, key, record });
       }
-      underWay++;
-      const id = this.#takeId();
-      this.#underWay.set(id, { node, hint, name, startedMs: clock.nowMs() });
-      this.#ids.set(name, id);
-      const { key, keyspace, shard } = place;
-      send(node, { kind: "write", id, shard, version: sets.version, keyspace, key, record });
+      // Each step begins at the first hint, so it may end only after it has sent or dropped one.
+      if (hints.shouldYield) {
+        this.#deliverSoon();
+        break;
+      }
     }
     if (isEmpty) this.#nodes.delete(node);
   }

@@ -19,7 +19,7 @@ import type { RecordStore } from "./record-store.ts";
 import type { KeyHash } from "./replica-messages.ts";
 import { hashOfKey } from "./shard-trees.ts";
 
-/** How many records a step looks at. */
+/** How many records a step looks at, unless it has to wait for the disk. */
 const STEP_RECORDS = 1000;
 /** How many shards, if each of them needs a search. */
 const STEP_SHARDS = 100;
@@ -71,7 +71,7 @@ export class ShardSurvey {
         const { key, keyspace } = placeOfRecord(records.key);
         keys.push({ keyspace, key, hash: hashOfRecord(records.value) });
       }
-      if (read % STEP_RECORDS === 0) await this.#pause(0);
+      if (read % STEP_RECORDS === 0 || records.shouldYield) await this.#pause(0);
     }
     return keys;
   }
@@ -109,7 +109,7 @@ export class ShardSurvey {
       const { shard } = placeOfDead(dead.key);
       if (stampOfDead(dead.key) < stampOf(shard)) found.add(shard);
       dead.seek(endOfDead(shard));
-      if (read % STEP_SHARDS === 0) await this.#pause(0);
+      if (read % STEP_SHARDS === 0 || dead.shouldYield) await this.#pause(0);
     }
     return found;
   }
@@ -129,7 +129,7 @@ export class ShardSurvey {
       // The key may have been written again since; then only the old entry goes.
       if (deadFrom !== undefined && deadFrom < stamp) this.#store.forget(place, record!, entry);
       else this.#store.batch.delete(entry);
-      if (read % STEP_RECORDS === 0) await this.#pause(0);
+      if (read % STEP_RECORDS === 0 || dead.shouldYield) await this.#pause(0);
     }
     this.#mark(shard, { through: stamp > marks.through ? stamp : marks.through, forgotten: stamp });
   }

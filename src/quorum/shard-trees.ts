@@ -98,6 +98,7 @@ export class ShardTrees {
         return;
       }
       this.replace(shard, records.key, undefined, records.value);
+      if (records.shouldYield) break;
     }
     this.#clock.timer(0, () => this.#readOn(shard, building, records));
   }
