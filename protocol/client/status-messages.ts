@@ -147,6 +147,24 @@ const requestStatus = {
   writeMs: nullable(record<LatencyStatus>(latencyStatus)),
 };
 
+/** How much the disk delays the requests of a node. A share is a part of the last minute, from 0 to 1. */
+export interface DiskLoad extends RecordOf<typeof diskLoad> {}
+const diskLoad = {
+  /** The reads for parked requests that the disk works on now, and those that wait for their turn. */
+  readsInFlight: number,
+  readsQueued: number,
+  /** The mean time of the reads that missed the page cache in the last minute; `null`: there were none. */
+  readMs: nullable(number),
+  /** Many reads were in flight at once. */
+  busyShare: number,
+  /** A read blocked the event loop. */
+  blockedShare: number,
+  /** The node held writes back, because its disk was behind. */
+  heldShare: number,
+  /** Whether the system has turned out to be unable to read without waiting. */
+  alwaysBlocks: boolean,
+};
+
 export interface StorageStatus extends RecordOf<typeof storageStatus> {}
 const storageStatus = {
   memtableBytes: number,
@@ -166,6 +184,8 @@ const storageStatus = {
   slowDiskSpells: number,
   /** The file system of the data directory. Missing before 0.3.0, and if the system does not report it. */
   disk: optional(record({ freeBytes: number, totalBytes: number })),
+  /** Missing before 0.5.0. */
+  diskLoad: optional(record<DiskLoad>(diskLoad)),
 };
 
 /** An LSM tree of a node. The counts are those since the node started. */

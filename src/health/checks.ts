@@ -4,6 +4,7 @@ import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
+import { checkDiskLimits } from "./disk-limits.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
@@ -267,6 +268,7 @@ function* checkDisk(status: NodeStatus): Iterable<Finding> {
       "Look for other users of the disk, I/O limits and hardware errors.",
     );
   }
+  yield* checkDiskLimits(status);
 }
 
 function* checkClock(status: NodeStatus): Iterable<Finding> {

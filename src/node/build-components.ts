@@ -17,6 +17,7 @@ import { createPlacement, initialReplicaSets } from "../cluster/placement/placem
 import { Reconciler } from "../cluster/placement/reconciler.ts";
 import { Replicas } from "../cluster/replicas/replicas.ts";
 import { Restores } from "../cluster/restores.ts";
+import { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
@@ -131,6 +132,7 @@ export async function buildComponents(
     onTick: () => {
       const nowMs = env.clock.nowMs();
       eventLoop.tick(nowMs);
+      diskLoad.tick(nowMs);
       services.history.tick(nowMs);
       services.clock.check();
       reconciler.tick();
@@ -142,6 +144,7 @@ export async function buildComponents(
       readiness.observe();
     },
   });
+  const diskLoad = new DiskLoadMonitor(disk, host.pacer, env.clock.nowMs());
   const silentMs = (node: NodeId): number => (node === id ? 0 : services.peers.silentMs(node));
   const feedSizes = services.options.feed ?? DEFAULT_FEED_SIZES;
   const feed: ChangeFeed = new ChangeFeed({
@@ -266,6 +269,7 @@ export async function buildComponents(
     readiness,
     administrators,
     requirements,
+    diskLoad,
     engine,
     host,
     keyspaces,
@@ -318,6 +322,7 @@ export async function buildComponents(
     status,
     readiness,
     eventLoop,
+    diskLoad,
     leaderless,
     keyspaces,
   };

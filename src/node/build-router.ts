@@ -28,6 +28,7 @@ import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 interface RouterDependencies
   extends Pick<
     Components,
+    | "diskLoad"
     | "engine"
     | "host"
     | "keyspaces"

@@ -9,6 +9,7 @@ import type { StartHistory } from "../cluster/membership/start-history.ts";
 import type { Reconciler } from "../cluster/placement/reconciler.ts";
 import type { Replicas } from "../cluster/replicas/replicas.ts";
 import type { Restores } from "../cluster/restores.ts";
+import type { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { FileLock } from "../env/env.ts";
@@ -40,6 +41,7 @@ export interface Components {
   readonly keyspaces: Keyspaces;
   readonly readiness: ReadinessCheck;
   readonly eventLoop: EventLoopMonitor;
+  readonly diskLoad: DiskLoadMonitor;
   /** `shards`: the status of the replicas, if the caller has read it already. */
   readonly status: (shards?: NodeStatus["shards"]) => NodeStatus;
 }

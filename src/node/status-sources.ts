@@ -16,6 +16,7 @@ export function readNodeStatus(
   services: Services,
   {
     coordinator,
+    diskLoad,
     engine,
     host,
     leaderless,
@@ -25,7 +26,15 @@ export function readNodeStatus(
     restores,
   }: Pick<
     Components,
-    "coordinator" | "restores" | "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness"
+    | "coordinator"
+    | "diskLoad"
+    | "restores"
+    | "engine"
+    | "host"
+    | "leaderless"
+    | "logStore"
+    | "membership"
+    | "readiness"
   >,
   shards: NodeStatus["shards"] | undefined,
   queues: () => NodeStatus["queues"],
@@ -56,6 +65,7 @@ export function readNodeStatus(
     readiness: readiness.check(),
     isRestoring: restores.isRestoring,
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
+    diskLoad: diskLoad.status(clock.nowMs()),
     memoryUse: services.env.memoryUse,
     coordinator: coordinator.status(),
     leaderless: () => leaderless.status,

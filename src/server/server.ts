@@ -45,6 +45,8 @@ export interface Server {
   listenFor(protocol: ClientProtocol, host: string, port: number): Promise<Listener>;
   /** Open connections of clients and peers. */
   readonly connections: number;
+  /** The connections whose next write waits at the `WriteGate`. */
+  readonly waitingWriters: number;
   /** Answers a request of a client or of another node about the Redis clients of this node. */
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void;
   /** Serves the Redis protocol on a connection in memory. The caller reports the connection's events. */
@@ -156,6 +158,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   get connections(): number {
     return this.#connections.size;
+  }
+
+  get waitingWriters(): number {
+    return this.#flushQueue.writes.waiting;
   }
 
   get queues(): readonly QueueStatus[] {

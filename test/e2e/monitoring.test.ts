@@ -10,6 +10,7 @@ import { diagnose } from "../../src/health/health.ts";
 import { ROOT } from "../house/source-files.ts";
 import { cli } from "../support/cli.ts";
 import { freePorts } from "../support/free-port.ts";
+import { IDLE_DISK } from "../support/idle-disk.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -89,6 +90,19 @@ describe("metrics", () => {
     expect(after['engine_memtable_bytes{engine="leaderless"}']).toBeGreaterThan(0);
   });
 
+  test("a node whose data fits in memory reports an idle disk", async () => {
+    expect(await monitor.samples()).toMatchObject({
+      disk_reads_in_flight: 0,
+      disk_reads_queued: 0,
+      disk_read_duration_seconds_count: 0,
+      disk_blocking_read_duration_seconds_sum: 0,
+      disk_unsupported_reads_total: 0,
+      writes_held_seconds_total: 0,
+      connections_waiting_to_write: 0,
+    });
+    expect((await cluster().status()).nodes[0]!.status!.storage.diskLoad).toEqual(IDLE_DISK);
+  });
+
   test("every metric has a description, the manual lists every alert, and both name only existing metrics", async () => {
     const all = (text: string, pattern: RegExp): string[] => (text.match(pattern) ?? []).toSorted();
     const scraped = await monitor.scrape();
@@ -112,6 +126,7 @@ describe("doctor", () => {
     ["authority expires in 3 days", 2, tls(99, 3), {}],
     ["only 9 B free (9%)", 1, {}, { disk: { freeBytes: 9, totalBytes: 100 } }],
     ["too slow", 1, {}, { slowDisk: true }],
+    ["the disk limits writes", 1, {}, { diskLoad: { ...IDLE_DISK, heldShare: 0.5 } }],
     ["refuses writes", 2, { readOnly: true }, {}],
     ["30.0 s behind", 1, { clock: { aheadMs: -30_000, isWrong: true, jumps: 0 } }, {}],
     ["open to the network", 1, { access: { users: 0, isOpen: true, isExposed: true } }, {}],

@@ -67,6 +67,7 @@ function facts(status: NodeStatus): string {
       `${storage.slowDisk ? "slow: the node gives up its leaderships" : "fast enough"}; ` +
         `slow ${counted(storage.slowDiskSpells, "time")} since the start`,
     ],
+    ...diskLoadFacts(status),
     ["memory", `${bytes(memory.residentBytes)} resident, ${bytes(memory.heapBytes)} heap`],
     ...clockFacts(status),
     ...tlsFacts(status),
@@ -74,6 +75,14 @@ function facts(status: NodeStatus): string {
     ["queues", queuesInWords(status)],
   ];
   return lines.map(([name, fact]) => `${name.padEnd(9)} ${fact}`).join("\n");
+}
+
+function diskLoadFacts({ storage: { diskLoad } }: NodeStatus): [string, string][] {
+  if (diskLoad === undefined) return [];
+  const { blockedShare, heldShare, readMs, readsInFlight } = diskLoad;
+  const mean = readMs === null ? "" : `, mean ${readMs.toFixed(2)} ms`;
+  const shares = `reads blocked ${percent(blockedShare)} and writes were held back ${percent(heldShare)} of the last minute`;
+  return [["disk load", `${counted(readsInFlight, "read")} in flight${mean}; ${shares}`]];
 }
 
 function clockFacts({ clock }: NodeStatus): [string, string][] {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus, Topology } from "../../../protocol/messages.ts";
+import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
 import { nodeStatusReply } from "./node-status.ts";
 import { statusReply } from "./status.ts";
@@ -71,6 +72,7 @@ const nodeStatus: NodeStatus = {
     syncMs: { p50: 0.8, p99: 12, max: 30 },
     slowDisk: true,
     slowDiskSpells: 2,
+    diskLoad: { ...IDLE_DISK, readsInFlight: 3, readMs: 1.5, heldShare: 0.25 },
   },
   memory: { residentBytes: 120 * 1024 * 1024, heapBytes: 30 * 1024 * 1024 },
   queues: [
@@ -272,6 +274,7 @@ test("info shows one node in full", () => {
     cache     98.7% hits
     syncs     p50 0.80, p99 12.00, max 30.00 ms
     disk      slow: the node gives up its leaderships; slow 2 times since the start
+    disk load 3 reads in flight, mean 1.50 ms; reads blocked 0% and writes were held back 25% of the last minute
     memory    120 MiB resident, 30.0 MiB heap
     queues    unsynced log 3.0 MiB of 64.0 MiB, waiting writes 12 of 65536
 

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import type { Replica } from "../../shard/replica.ts";
@@ -71,6 +72,7 @@ function sources(engine: CountingEngine, readOnlyReason?: string) {
     isRestoring: false,
     readiness: { isReady: true, reason: "ready" },
     disk: undefined,
+    diskLoad: IDLE_DISK,
     memoryUse: () => ({ residentBytes: 8, heapBytes: 4 }),
   };
 }
@@ -97,6 +99,7 @@ test("the status of a node combines those of its parts", () => {
       syncMs: null,
       slowDisk: true,
       slowDiskSpells: 3,
+      diskLoad: IDLE_DISK,
     },
   });
   expect(status.shards.map((row) => row.shard)).toEqual([-1, 0, 1, 2, 3]);

@@ -1,5 +1,9 @@
 import { onePerShard } from "../../../protocol/client/shard-rows.ts";
-import type { CoordinatorStatus, TransactionStatus } from "../../../protocol/client/status-messages.ts";
+import type {
+  CoordinatorStatus,
+  DiskLoad,
+  TransactionStatus,
+} from "../../../protocol/client/status-messages.ts";
 import type {
   AccessStatus,
   EngineStatus,
@@ -39,6 +43,7 @@ export interface StatusSources {
   readonly readiness: Readiness;
   readonly isRestoring: boolean;
   readonly disk: StorageStatus["disk"];
+  readonly diskLoad: DiskLoad;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: Env["memoryUse"];
@@ -90,6 +95,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       slowDisk: host.diskHealth.isSlow,
       slowDiskSpells: host.diskHealth.spells,
       ...(disk === undefined ? {} : { disk }),
+      diskLoad: sources.diskLoad,
     },
     engines: [
       engineStatus("raft", engine),

@@ -8,6 +8,7 @@ import { NodeState } from "../cluster/node-table.tsx";
 import { Bar, Card, Empty, Stat, Table } from "../controls.tsx";
 import { count, milliseconds } from "../format.ts";
 import { linkTo, type Place } from "../location.ts";
+import { Disk } from "./disk.tsx";
 import { Engine } from "./engine.tsx";
 import { RaftLog } from "./raft-log.tsx";
 import { SlowCommands } from "./slow-commands.tsx";
@@ -53,6 +54,7 @@ export function NodeView(props: {
       ) : (
         <>
           <Vitals status={status} />
+          {status.storage.diskLoad && <Disk load={status.storage.diskLoad} />}
           {status.engines?.map((engine) => (
             <Engine key={engine.name} engine={engine} />
           ))}

@@ -48,6 +48,11 @@ export function requestMetrics({ queues, requests }: NodeStatus, { server, stats
       requests.connections,
     ),
     gauge(
+      "flotilla_connections_waiting_to_write",
+      "Connections that the node does not read from, because too many writes are in flight.",
+      server.waitingWriters,
+    ),
+    gauge(
       "flotilla_queue_usage_ratio",
       "How full a queue is; at 1 the node refuses or drops work.",
       queues.map(({ name, used, max }) => [{ queue: name }, used / max]),

@@ -1,7 +1,7 @@
 import type { NodeStatus } from "../../../protocol/messages.ts";
 import type { EngineStats } from "../../storage/engine.ts";
 import type { Components } from "../components.ts";
-import { counter, gauge, histogram, type Metric } from "./metric.ts";
+import { counter, gauge, histogram, type Metric, seconds } from "./metric.ts";
 
 export function storageMetrics({ readOnly, storage }: NodeStatus, components: Components): Metric[] {
   const engines = [{ engine: "raft", stats: components.engine.stats() }];
@@ -13,6 +13,7 @@ export function storageMetrics({ readOnly, storage }: NodeStatus, components: Co
     engines.flatMap(({ engine, stats }) =>
       stats[field].map((value, level) => [{ engine, level }, value] as const),
     );
+  const { reads } = components.diskLoad;
   return [
     gauge(
       "flotilla_disk_free_bytes",
@@ -21,6 +22,32 @@ export function storageMetrics({ readOnly, storage }: NodeStatus, components: Co
     ),
     gauge("flotilla_disk_size_bytes", "Size of the data directory's file system.", storage.disk?.totalBytes),
     gauge("flotilla_disk_slow", "1 if the disk is too slow for the node to lead.", storage.slowDisk),
+    gauge("flotilla_disk_reads_in_flight", "Reads from the disk for which requests wait.", reads.inFlight),
+    gauge(
+      "flotilla_disk_reads_queued",
+      "Reads that have not started, because too many are in flight.",
+      reads.queued,
+    ),
+    histogram(
+      "flotilla_disk_read_duration_seconds",
+      "Time of the reads from the disk that did not block the event loop.",
+      [[{}, reads.fetches]],
+    ),
+    histogram(
+      "flotilla_disk_blocking_read_duration_seconds",
+      "Time of the reads from the disk that blocked the event loop.",
+      [[{}, reads.blockingReads]],
+    ),
+    counter(
+      "flotilla_disk_unsupported_reads_total",
+      "Reads of tables, cached or not, on a system that cannot read without waiting.",
+      reads.unsupportedReads,
+    ),
+    counter(
+      "flotilla_writes_held_seconds_total",
+      "Time for which the node held back writes to Raft groups, because its disk was behind.",
+      seconds(components.host.pacer.heldMs),
+    ),
     gauge(
       "flotilla_read_only",
       "1 if the node refuses writes for lack of disk space or file descriptors.",
@@ -59,7 +86,7 @@ export function storageMetrics({ readOnly, storage }: NodeStatus, components: Co
     ),
     gauge(
       "flotilla_engine_stalled",
-      "1 if writes are stopped until flushes or compactions catch up.",
+      "1 if all writes wait until flushes or compactions catch up.",
       byEngine((it) => it.pressure === "stop"),
     ),
     counter(
