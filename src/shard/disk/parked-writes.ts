@@ -8,6 +8,7 @@ interface Write extends ParkedRequest {
   /** Numbers the writes of a group in the order of their arrival. */
   readonly arrival: number;
   readonly bytes: number;
+  readonly isExempt?: boolean;
 }
 
 /** The waits of parked writes, by their arrival. */
@@ -19,6 +20,8 @@ type Waits = Map<number, DiskWait>;
  */
 export class ParkedWrites<Queued extends Write> {
   bytes = 0;
+  /** The number of writes that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
+  limitedCount = 0;
   readonly #parked: Parked<Queued>;
   /** By the name of a key, whatever its keyspace. */
   readonly #byKey = new Map<string, Waits>();
@@ -53,6 +56,7 @@ export class ParkedWrites<Queued extends Write> {
     const { request, arrival, bytes } = write;
     this.#parked.add(write, wait);
     this.bytes += bytes;
+    if (!write.isExempt) this.limitedCount++;
     if (request.kind === "clear") this.#clears.set(arrival, wait);
     for (const name of nativeKeysOf(request).map(nameOfBytes)) {
       this.#keyed.set(arrival, wait);
@@ -70,8 +74,9 @@ export class ParkedWrites<Queued extends Write> {
   }
 
   #forget(writes: readonly Queued[]): readonly Queued[] {
-    for (const { request, arrival, bytes } of writes) {
+    for (const { request, arrival, bytes, isExempt } of writes) {
       this.bytes -= bytes;
+      if (!isExempt) this.limitedCount--;
       this.#keyed.delete(arrival);
       this.#clears.delete(arrival);
       for (const name of nativeKeysOf(request).map(nameOfBytes)) {

@@ -174,7 +174,7 @@ export class WriteQueue {
 
   /** The number of queued and proposed requests that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
   get limitedCount(): number {
-    return this.#proposals.limitedCount + countLimited(this.#queue) + this.#parked.count;
+    return this.#proposals.limitedCount + countLimited(this.#queue) + this.#parked.limitedCount;
   }
 
   get waitingForLocks(): number {
