@@ -25,6 +25,7 @@ import { VirtualClock } from "../support/virtual-clock.ts";
 import { BatchChecks, remainderOf } from "./checks/batch-checks.ts";
 import { ElectionChecks } from "./checks/election-checks.ts";
 import { ExpiryChecks } from "./checks/expiry-checks.ts";
+import { checkKeyCounters } from "./checks/key-counters.ts";
 import type { SplitCounts } from "./checks/split-checks.ts";
 import { StateChecks } from "./checks/state-checks.ts";
 import { SimulatedClients } from "./clients/clients.ts";
@@ -956,6 +957,9 @@ class Simulation {
       const shard = shardId(random.below(this.#profile.shards));
       for (const machine of this.#machines) this.#checks.checkContent(machine, shard);
       this.#checks.checkKeys(this.#machines[random.below(this.#machines.length)]!, shard);
+      if (this.#profile.cold === undefined) continue;
+      for (const machine of this.#machines)
+        this.#problems.push(...checkKeyCounters(machine, shard, 4 << random.below(10)));
     }
   }
 

@@ -63,6 +63,7 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "parked-write-is-overtaken",
     "follower-applies-past-an-entry-that-waits",
   ],
+  "--cold --scenario writes --faults none --no-leaderless": ["counter-misses-an-expiry"],
   "--scenario splits --no-leaderless": [
     "parent-does-not-log-the-commit-of-a-split",
     "child-starts-at-term-0",

@@ -58,4 +58,11 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     "this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);",
     "",
   ),
+  mutant(
+    "counter-misses-an-expiry",
+    "src/shard/state/group-data.ts",
+    "this.#delete(this.#replace(this.#changing(mutation)));",
+    `if (mutation.event === "expired") this.#buffer.delete(this.#replace(this.#changing(mutation)));
+        else this.#delete(this.#replace(this.#changing(mutation)));`,
+  ),
 ];
