@@ -191,7 +191,7 @@ class Simulation {
     const joiners = Array.from({ length: profile.joiners }, (_, i) => `n${profile.nodes + 1 + i}`);
     const all = [...founders, ...joiners].map((name) => memberAt(nodeId(name), name, 7001));
     const { watch, cold } = profile;
-    const mayStall = (): boolean => this.#clock.nowMs() < profile.faultsMs;
+    const faultsLeftMs = (): number => Math.max(0, profile.faultsMs - this.#clock.nowMs());
     this.#machines = all.map(
       (member, number) =>
         new SimulatedMachine({
@@ -210,7 +210,7 @@ class Simulation {
           lostAfterMs: profile.lostAfterMs,
           historyMs: watch === undefined || (watch.hasForgetfulNode && number === 0) ? 0 : DEFAULT_HISTORY_MS,
           repairsLeaderless: profile.scenario !== "hints",
-          coldDisk: cold && drawColdDisk(streamOf(seed, `disk of ${member.host}`), cold, mayStall),
+          coldDisk: cold && drawColdDisk(streamOf(seed, `disk of ${member.host}`), cold, faultsLeftMs),
           sizes: profile.sizes,
           random: streamOf(seed, member.host),
           trace: this.#traceEvent,

@@ -44,12 +44,13 @@ export function withColdDisks(random: Random, profile: Profile, options: Simulat
   return { ...profile, cold, sizes: { ...profile.sizes, engine } };
 }
 
-/** The disk of one node. `mayStall`: whether the faults still last. */
-export function drawColdDisk(random: Random, cold: ColdProfile, mayStall: () => boolean): ColdDisk {
+/** The disk of one node. A stall ends with the faults, because every shard must serve soon after them. */
+export function drawColdDisk(random: Random, cold: ColdProfile, faultsLeftMs: () => number): ColdDisk {
   return {
     ...cold,
     isSupported: random.below(UNSUPPORTED_CHANCE) > 0,
     fetchMs: (dice) =>
-      dice.float() * (cold.fetchMsMax + (dice.below(STALL_CHANCE) === 0 && mayStall() ? cold.stallMsMax : 0)),
+      dice.float() *
+      (cold.fetchMsMax + (dice.below(STALL_CHANCE) === 0 ? Math.min(cold.stallMsMax, faultsLeftMs()) : 0)),
   };
 }
