@@ -23,7 +23,7 @@ import type { ClientPause } from "./connection/client-pause.ts";
 import type { QueuedCommands } from "./connection/queued-commands.ts";
 import type { WatchList } from "./connection/watch-list.ts";
 import type { CommandTimes } from "./diagnostics/command-times.ts";
-import type { KeyCounts } from "./diagnostics/key-counts.ts";
+import type { DatabaseCounts } from "./diagnostics/database-counts.ts";
 import type { Monitors } from "./diagnostics/monitors.ts";
 import type { Settings } from "./diagnostics/settings.ts";
 import type { FunctionCache } from "./functions/function-cache.ts";
@@ -143,7 +143,7 @@ export interface ServerContext {
   readonly times: CommandTimes;
   readonly sampler: RequestSampler;
   readonly pause: ClientPause;
-  readonly keyCounts: KeyCounts;
+  readonly keyCounts: DatabaseCounts;
   readonly redirect: RedirectMode;
   /** The node does not know the shards yet. */
   readonly isLoading: boolean;

@@ -5,7 +5,7 @@ import { announcedVersion } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { percentile } from "./command-times.ts";
-import type { DatabaseCount } from "./key-counts.ts";
+import type { DatabaseCount } from "./database-counts.ts";
 
 /** Sections that INFO shows only if they are asked for. */
 const ON_REQUEST = ["Commandstats", "Latencystats"];

@@ -10,25 +10,13 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
 import { HAS_EXPIRING_FIELDS } from "../../../redis/commands/field-expiry-step.ts";
 import { ALL_KEYS, scanRange } from "../../../redis/scan/scan.ts";
-import { addEstimate, emptyEstimate, type RangeEstimate } from "../../../storage/range-estimate.ts";
 import { requestOf } from "../connection/requests.ts";
 import type { ServerContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
 import { isDatabase } from "../databases/databases.ts";
+import type { DatabaseCount, DatabaseCounts } from "./database-counts.ts";
 
-/** A database with keys. */
-export interface DatabaseCount {
-  /** 0 to 15. */
-  readonly database: string;
-  /** An estimate, if the database is large and has no counters. */
-  readonly keys: number;
-  /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
-  readonly expiring: number;
-  readonly averageTtlMs: number;
-  /** Hashes in which a field expires. It comes from a sample, if there are many hashes. */
-  readonly withExpiringFields: number;
-}
-
+type Estimate = Pick<Counted, "keys" | "expiring" | "bytes">;
 type CountedServer = ServerContext & { readonly log: Log };
 
 /** INFO waits this long for new counts, and then returns the last ones. After such a delay it waits only briefly, until a pass is fast again. */
@@ -45,7 +33,7 @@ const OVERESTIMATE_MAX = 4;
 const SAMPLES_MAX = 64;
 
 /** How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that this node leads. */
-export class KeyCounts {
+export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
@@ -58,12 +46,10 @@ export class KeyCounts {
     this.#server = server;
   }
 
-  /** The result of the last count. */
   get cached(): readonly DatabaseCount[] {
     return this.#counts;
   }
 
-  /** The current counts, or the last ones while counting is slow. */
   async latest(): Promise<readonly DatabaseCount[]> {
     const { clock } = this.#server;
     const isFast = this.#isFast;
@@ -155,12 +141,12 @@ export class KeyCounts {
   }
 
   /** From counters, or else from the engines. `undefined`: the database is leaderless, or a replica cannot be asked. */
-  async #estimate(scope: DatabaseScope, keyspace: Keyspace | undefined): Promise<RangeEstimate | undefined> {
+  async #estimate(scope: DatabaseScope, keyspace: Keyspace | undefined): Promise<Estimate | undefined> {
     const ranges = scope.listedRanges();
     if (ranges === undefined) return undefined;
     // Other nodes may not know the request yet.
     const routing = this.#server.features.isActive("keyCounters") ? "forward" : "redirect";
-    const sum = emptyEstimate();
+    const sum = { keys: 0, expiring: 0, bytes: 0 };
     for (const { first, end } of ranges) {
       for (let shard = first; shard < end; ) {
         const counted = await this.#ask(
@@ -176,7 +162,9 @@ export class KeyCounts {
           routing,
         ).catch(() => undefined);
         if (counted === undefined) return undefined;
-        addEstimate(sum, counted);
+        sum.keys += counted.keys;
+        sum.expiring += counted.expiring;
+        sum.bytes += counted.bytes;
         shard = counted.next;
       }
     }
@@ -235,7 +223,7 @@ export class KeyCounts {
 }
 
 /** How many keys to scan in a database of about this size. */
-function scanLimit(estimate: RangeEstimate | undefined): number {
+function scanLimit(estimate: Estimate | undefined): number {
   if (estimate === undefined) return SMALL.keys;
   const isSmall =
     estimate.keys <= OVERESTIMATE_MAX * SMALL.keys && estimate.bytes <= OVERESTIMATE_MAX * SMALL.bytes;

@@ -3,8 +3,8 @@ import { LOADING } from "../../../redis/errors.ts";
 import type { Reply } from "../../../redis/reply.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { ServerContext } from "../context.ts";
+import type { DatabaseCount } from "./database-counts.ts";
 import { memoryPeakBytes } from "./info-text.ts";
-import type { DatabaseCount } from "./key-counts.ts";
 import { ownStatus } from "./server-commands.ts";
 
 export const MEMORY_STATS: CommandRow = {

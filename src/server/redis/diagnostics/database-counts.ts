@@ -1,0 +1,20 @@
+/** How many keys each database has, as commands see it. `key-counts.ts` counts them. */
+export interface DatabaseCounts {
+  /** The result of the last count. */
+  readonly cached: readonly DatabaseCount[];
+  /** The current counts, or the last ones while counting is slow. */
+  latest(): Promise<readonly DatabaseCount[]>;
+}
+
+/** A database with keys. */
+export interface DatabaseCount {
+  /** 0 to 15. */
+  readonly database: string;
+  /** An estimate, if the database is large and has no counters. */
+  readonly keys: number;
+  /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
+  readonly expiring: number;
+  readonly averageTtlMs: number;
+  /** Hashes in which a field expires. It comes from a sample, if there are many hashes. */
+  readonly withExpiringFields: number;
+}
