@@ -249,23 +249,27 @@ test("a system that cannot read without waiting blocks, and the node logs that o
   ).toHaveLength(1);
 });
 
-test("a scan ends its page after blocking reads, and misses no key", async () => {
-  const { node } = await start();
-  const keys: string[] = [];
-  let pages = 0;
-  for (let more = true; more; pages++) {
-    const range = { start: utf8(keys.length === 0 ? "" : `${keys.at(-1)}\0`), end: undefined, limit: 1000 };
-    const scan = {
-      kind: "scan",
-      ...range,
-      shard: undefined,
-      keysOnly: true,
-      consistency: "linearizable",
-    } as const;
-    const page = await node.memory.handler.send(scan, "entries");
-    keys.push(...page.entries.map(({ key }) => fromUtf8(key)));
-    more = page.more;
-  }
-  expect(keys).toEqual(KEYS.toSorted());
-  expect(pages).toBeGreaterThan(10);
-});
+test.each([1, 16])(
+  "a scan of %d shards ends its steps after blocking reads, and misses no key",
+  async (shards) => {
+    const { node } = await start(1, { shards, groups: 1 });
+    node.isThrashing = true;
+    const keys: string[] = [];
+    let pages = 0;
+    for (let more = true; more; pages++) {
+      const range = { start: utf8(keys.length === 0 ? "" : `${keys.at(-1)}\0`), end: undefined, limit: 1000 };
+      const scan = {
+        kind: "scan",
+        ...range,
+        shard: undefined,
+        keysOnly: true,
+        consistency: "linearizable",
+      } as const;
+      const page = await node.memory.handler.send(scan, "entries");
+      keys.push(...page.entries.map(({ key }) => fromUtf8(key)));
+      more = page.more;
+    }
+    expect(keys).toEqual(KEYS.toSorted());
+    expect(pages).toBeGreaterThan(10);
+  },
+);

@@ -45,14 +45,17 @@ export class MergedScans {
           start && this.#data.iterate(shard, scan.keyspace, start, scan.end, time.logMs, budget);
         // An iterator closes itself at its end.
         const hasKey = iterator?.next();
-        if (iterator?.isInterrupted) {
+        const { isInterrupted, shouldYield } = iterator ?? {};
+        if (!isInterrupted) iterators.push(hasKey ? iterator : undefined);
+        // Each attempt finds the first key of at least one more shard, so the scan ends whatever the caches drop.
+        const yields = shouldYield && offset >= (known?.length ?? 0) && Number.isFinite(deletedKeysMax);
+        if (isInterrupted || yields) {
           this.#interrupted.set(
             scan,
             iterators.map((earlier) => earlier?.key.slice(prefixBytes)),
           );
           return { kind: "entries", entries: [], more: true };
         }
-        iterators.push(hasKey ? iterator : undefined);
       }
       return merge(iterators, scan, prefixBytes, time, deletedKeysMax);
     } finally {
