@@ -45,3 +45,10 @@ test("an option with an invalid or contradictory value is refused by name", () =
   }
   expect(code).toBe("INVALID");
 });
+
+test("a store that is far larger than its block cache gets larger blocks", () => {
+  const options = lsmOptions({ blockCacheBytes: 1000 });
+  const sizes = [0, 32_000, 32_001].map((storeBytes) => tableOptions(options, 3, storeBytes).blockBytes);
+  expect(sizes).toEqual([4096, 4096, 16_384]);
+  expect(tableOptions({ ...options, blockBytes: 65_536 }, 3, 32_001).blockBytes).toBe(65_536);
+});

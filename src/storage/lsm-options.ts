@@ -78,6 +78,13 @@ export const LSM_DEFAULTS: LsmOptions = {
   onFatal: () => {},
 };
 
+/**
+ * With blocks of 4 KiB, the index is more than a hundredth of the tables. In a store of this many times the block cache, it would soon
+ * outgrow the cache, and most lookups would take two reads from the disk. So compactions then write blocks of four times the size.
+ */
+const LARGE_STORE_CACHES = 32;
+const LARGE_BLOCK_BYTES = 16 * 1024;
+
 /** An open table takes a few kilobytes, so all of them take about a hundredth of the memory. */
 const MEMORY_PER_OPEN_TABLE = 256 * 1024;
 
@@ -156,9 +163,13 @@ function check(condition: boolean, what: string): void {
   if (!condition) throw invalid(`invalid store options: ${what}`);
 }
 
-/** The table options of a level. */
-export function tableOptions(options: LsmOptions, level: number): TableOptions {
-  const { blockBytes, restartInterval, bloomBitsPerKey, partitionBytes } = options;
+/** The table options of a level. `storeBytes`: the size of all tables, if the size of blocks may depend on it. */
+export function tableOptions(options: LsmOptions, level: number, storeBytes = 0): TableOptions {
+  const { restartInterval, bloomBitsPerKey, partitionBytes } = options;
+  const isLarge = storeBytes > LARGE_STORE_CACHES * options.blockCacheBytes;
+  const blockBytes = isLarge
+    ? Math.max(options.blockBytes, Math.min(4 * options.blockBytes, LARGE_BLOCK_BYTES))
+    : options.blockBytes;
   const compressions = compressionsOf(options);
   const compression = compressions[Math.min(level, compressions.length - 1)]!;
   return { blockBytes, restartInterval, bloomBitsPerKey, partitionBytes, compression };

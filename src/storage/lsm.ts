@@ -66,7 +66,7 @@ import { Wal } from "./log/wal.ts";
 import type { WalOptions } from "./log/wal-files.ts";
 import { type LsmOptions, lsmOptions, tableOptions } from "./lsm-options.ts";
 import { Catalog } from "./manifest/catalog.ts";
-import { metaOf } from "./manifest/manifest.ts";
+import { bytesOf, metaOf } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
 import { MemtablePool } from "./memtable/memtable-pool.ts";
 import { emptyEstimate, type RangeEstimate } from "./range-estimate.ts";
@@ -249,7 +249,12 @@ class LsmEngine implements DurableEngine {
       table: tableOptions(options, 0),
       flushed: (sealed) => this.#flushed(sealed),
     });
-    this.#compactor = new Compactor({ ...parts, table: (level) => tableOptions(options, level) }, options);
+    // The user of an embedded store chooses the size of its blocks.
+    const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
+    this.#compactor = new Compactor(
+      { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
+      options,
+    );
     this.#garbage = new GarbageTimer(
       {
         clock: env.clock,

@@ -4,7 +4,7 @@ import type { DiskReads } from "../../../src/storage/table/disk-reads.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "./memory-node.ts";
 
 /** Each entry gets a block of its own, and the engine caches none. */
-const UNCACHED = { blockBytes: 64, blockCacheBytes: 1 };
+const UNCACHED = { blockBytes: 16, blockCacheBytes: 1 };
 
 export async function startColdNodes(count: number, options: MemoryNodeOptions = {}): Promise<ColdNode[]> {
   const nodes = await startMemoryNodes(count, { ...options, engine: UNCACHED });
