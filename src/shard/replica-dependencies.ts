@@ -35,7 +35,7 @@ export interface ReplicaDependencies {
   /** Shared by all replicas. */
   readonly budget: TurnBudget;
   /** Shared by all replicas. Without it, writes are never held back. */
-  readonly pacer?: Pick<WritePacer, "isHolding"> | undefined;
+  readonly pacer?: Pick<WritePacer, "isHolding" | "holds"> | undefined;
   /** Answers reads. */
   readonly reader: Pick<GroupReader, "read" | "takePin" | "prepareScan">;
   /** The replica's data in the engine; `undefined` for the system group. */

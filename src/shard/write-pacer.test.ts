@@ -60,3 +60,23 @@ test("one follower that is behind does not slow the leader; two do, and no write
   expect(await timeOfWrites(hosts, leader)).toBeGreaterThan(2000);
   expect(leader.host.replicas[1]!.term).toBe(term);
 });
+
+test("a write waits for one pause, although the traffic of other groups starts the next at once", async () => {
+  const hosts = new Hosts(1);
+  const node = await hosts.leaderOf(1);
+  node.engine.strain = 0.99;
+  const applyOthers = (): void => {
+    node.engine.unloggedBytes += VALUE.length;
+    // The log stays busy, so the end of a pause finds a flush in progress.
+    node.host.replicas[2]!.proposeRaw(undefined);
+    hosts.clock.timer(10, applyOthers);
+  };
+  applyOthers();
+  node.syncMs = 25;
+  await hosts.pass(1000);
+  for (let i = 0; i < 3; i++) {
+    const written = node.put(1, "k", "v");
+    await hosts.clock.until(() => written.answer !== undefined, 1000);
+    expect(written.answer!.kind).toBe("boolean");
+  }
+});

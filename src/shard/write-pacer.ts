@@ -32,6 +32,8 @@ export class WritePacer {
   #owedMs = 0;
   #heldSinceMs: number | undefined;
   #heldMs = 0;
+  #releasedMs = Number.NEGATIVE_INFINITY;
+  #isStopped = false;
 
   constructor(deps: WritePacerDependencies) {
     this.#deps = deps;
@@ -40,6 +42,14 @@ export class WritePacer {
   /** Whether leaders must hold their writes back, and followers their acknowledgements. */
   get isHolding(): boolean {
     return this.#heldSinceMs !== undefined;
+  }
+
+  /**
+   * Whether a write that arrived at `startedMs` must wait. It waits for one pause at most, although the next one may begin at once, before
+   * the leader could propose it.
+   */
+  holds(startedMs: number): boolean {
+    return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);
   }
 
   /** For how long the node has held writes back since its start. */
@@ -51,7 +61,7 @@ export class WritePacer {
 
   /** To be called after each turn, and with each tick, because no event reports the end of a stop. */
   update(): void {
-    const { clock, engine, mustStop, timer, resume } = this.#deps;
+    const { engine, timer } = this.#deps;
     const bytes = engine.unloggedBytes - this.#countedBytes;
     if (bytes > 0) this.#owedMs = Math.min(PAUSE_MS_MAX, this.#owedMs + pauseMsOf(bytes, engine.strain));
     this.#countedBytes += bytes;
@@ -60,23 +70,26 @@ export class WritePacer {
       timer(this.#owedMs, this.#endPause);
       this.#owedMs = 0;
     }
-    if (this.#isPausing || mustStop()) this.#heldSinceMs ??= clock.nowMs();
+    this.#holdOrRelease();
+  }
+
+  readonly #endPause = (): void => {
+    this.#isPausing = false;
+    this.#holdOrRelease();
+    this.update();
+  };
+
+  #holdOrRelease(): void {
+    const { clock, mustStop, resume } = this.#deps;
+    this.#isStopped = mustStop();
+    if (this.#isPausing || this.#isStopped) this.#heldSinceMs ??= clock.nowMs();
     else if (this.#heldSinceMs !== undefined) {
       this.#heldMs = this.heldMs;
       this.#heldSinceMs = undefined;
+      this.#releasedMs = clock.nowMs();
       resume();
     }
   }
-
-  /** What was applied during the pause is paid for later. Otherwise one pause could follow another, and the waiting writes get no turn. */
-  readonly #endPause = (): void => {
-    const owedMs = this.#owedMs;
-    this.#isPausing = false;
-    this.#owedMs = 0;
-    this.#countedBytes = this.#deps.engine.unloggedBytes;
-    this.update();
-    this.#owedMs = owedMs;
-  };
 }
 
 /** The square leaves a slow disk the time to finish a long merge before writes must stop. */

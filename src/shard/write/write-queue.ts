@@ -439,7 +439,7 @@ export class WriteQueue {
    */
   #mayRun(write: QueuedWrite | undefined): boolean {
     const { budget, pacer } = this.#deps;
-    if (write === undefined || (pacer?.isHolding && !write.isUrgent)) return false;
+    if (write === undefined || (pacer?.holds(write.startedMs) && !write.isUrgent)) return false;
     return write.request.kind !== "call" || !budget.isSpent;
   }
 
