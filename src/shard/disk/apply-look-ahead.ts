@@ -34,12 +34,11 @@ export class ApplyLookAhead {
 
   /** Whether the entry `entries[at]` can be applied now. `proposed`: its commands, if this node has proposed it. */
   isReady(entries: readonly Entry[], at: number, proposed: readonly LogCommand[] | undefined): boolean {
-    const { disk, counters } = this.#data;
+    const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the caches. Counters also
-    // look up the values that a write replaces without reading them.
-    if (disk === undefined || (proposed !== undefined && !disk.isCold && counters.isEmpty)) return true;
+    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the caches.
+    if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {
       this.#commands = commands;
@@ -85,6 +84,6 @@ export class ApplyLookAhead {
       if (command.kind !== "effects") continue;
       for (const mutation of command.mutations) if (data.readsFor(mutation)) reading.push(mutation);
     }
-    prefetch(data, reading, (mutation) => data.readFor(mutation), !data.counters.isEmpty);
+    prefetch(data, reading, (mutation) => data.readFor(mutation));
   }
 }

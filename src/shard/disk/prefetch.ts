@@ -17,12 +17,11 @@ const FOUND_BYTES_MAX = 16 * 1024 * 1024;
 const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
-/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. `triesAll`: see `SAMPLES`. */
+/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. */
 export function prefetch<Item>(
   data: GroupData,
   items: readonly Item[],
   read: (item: Item) => Uint8Array | undefined,
-  triesAll = false,
 ): void {
   const { disk } = data;
   if (disk === undefined || items.length === 0) return;
@@ -37,8 +36,8 @@ export function prefetch<Item>(
     }
   };
   data.onMiss = CONTINUE;
-  if (!triesAll && !disk.isCold) readEvery(Math.ceil(items.length / SAMPLES));
-  if (triesAll || disk.isCold) readEvery(1);
+  if (!disk.isCold) readEvery(Math.ceil(items.length / SAMPLES));
+  if (disk.isCold) readEvery(1);
   data.onMiss = undefined;
 }
 
@@ -52,8 +51,11 @@ export function prefetchKeys(
   if (keys.length < 2) return;
   prefetch(data, keys, ({ key, isBlind, token }) => {
     const shard = scope.shardOf(key);
-    // A write reads the value that it replaces only if that may have pages or a deadline.
-    const isRead = !isBlind || token !== undefined || data.withDependents.has(positionOf(shard, keyspace));
+    // A write reads the value that it replaces only if that may have pages or a deadline, or is counted.
+    const readsOld =
+      data.withDependents.has(positionOf(shard, keyspace)) ||
+      data.counters.find(shard, keyspace) !== undefined;
+    const isRead = !isBlind || token !== undefined || readsOld;
     if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;
     return data.get(shard, keyspace, key)?.value;
   });

@@ -32,7 +32,7 @@ export class KeyCounters {
   }
 
   find(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter | undefined {
-    return this.#kept.get(positionOf(shard, keyspace))?.counter;
+    return this.isEmpty ? undefined : this.#kept.get(positionOf(shard, keyspace))?.counter;
   }
 
   /** Starts the counter if there is none, and keeps it for `UNUSED_MS_MAX`. */
@@ -44,7 +44,7 @@ export class KeyCounters {
 
   /** Whether `beforeWrite` will look up the key. */
   covers({ shard, keyspace, key }: KeyMutation): boolean {
-    return !this.isEmpty && this.find(shard, keyspace)?.covers(key) === true;
+    return this.find(shard, keyspace)?.covers(key) === true;
   }
 
   /** To be called before the engine gets a new value of a key, or its deletion. */

@@ -7,4 +7,5 @@ export interface StoredKeys
     "shards" | "revision" | "keptPages" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
+  readonly counters?: Pick<GroupData["counters"], "find"> | undefined;
 }

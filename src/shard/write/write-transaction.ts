@@ -415,7 +415,9 @@ export class WriteTransaction implements Transaction {
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
-    if (!this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
+    // A counter of keys looks the old value up when the entry is applied. A miss would then delay the whole group, and not only this write.
+    const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
+    if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
     this.work.charge(bytesOf(entry));
     if (entry === undefined) return 0;
