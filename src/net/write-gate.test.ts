@@ -28,7 +28,7 @@ class Loader {
   }
 }
 
-test("connections take turns at the bound, and a small write of an idle one passes", async () => {
+test("connections take turns at the bound, and those with little in flight pass", async () => {
   const clock = new VirtualClock();
   const gate = new WriteGate(clock);
   const loaders = [new Loader(gate), new Loader(gate), new Loader(gate)];
@@ -39,7 +39,10 @@ test("connections take turns at the bound, and a small write of an idle one pass
   }
   expect(loaders.map(({ admitted }) => admitted)).toEqual([18, 2, 2]);
   const idle = { writeBytes: 0, resumeWrites() {} };
-  expect([gate.admit(idle, 300), gate.admit(idle, 300)]).toEqual([0, undefined]);
+  expect([1, 2, 3].map(() => gate.admit(idle, 100_000))).toEqual([0, 0, undefined]);
+  const admit = (bytes: number) => gate.admit({ writeBytes: 0, resumeWrites() {} }, bytes);
+  for (let i = 0; i < 64; i++) admit(MIB / 4);
+  expect([admit(100_000), admit(300)]).toEqual([undefined, 0]);
 });
 
 test("a closed connection leaves its room to the others", async () => {

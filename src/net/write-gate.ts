@@ -15,6 +15,12 @@ const DOUBLING_MS = 2000;
 /** A connection without a write in flight may always send one of this size, so it does not wait behind a bulk load. */
 const SMALL_BYTES = 4096;
 
+/**
+ * Beyond the bound, and up to twice as much, each connection may still have this share of it in flight. So ordinary clients continue while
+ * the writes of a bulk load are stuck, for example in a group without a majority.
+ */
+const CONNECTION_SHARE = 1 / 64;
+
 /** What the gate knows of one connection. */
 export interface Writer {
   /** Maintained by the gate: the counted bytes of its writes in flight. */
@@ -53,7 +59,7 @@ export class WriteGate {
   /** Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the connection must wait for `resumeWrites`. */
   admit(writer: Writer, bytes: number): number | undefined {
     const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
-    if (!(isFirst && this.#hasRoom) && (writer.writeBytes > 0 || bytes > SMALL_BYTES)) {
+    if (!(isFirst && this.#hasRoom) && !this.#isModest(writer, bytes)) {
       this.#waiting.add(writer);
       this.#schedule();
       return undefined;
@@ -82,6 +88,12 @@ export class WriteGate {
     this.#bytes -= writer.writeBytes;
     writer.writeBytes = 0;
     this.#schedule();
+  }
+
+  #isModest({ writeBytes }: Writer, bytes: number): boolean {
+    if (writeBytes === 0 && bytes <= SMALL_BYTES) return true;
+    const bound = this.#bound;
+    return writeBytes + bytes <= bound * CONNECTION_SHARE && this.#bytes < 2 * bound;
   }
 
   get #bound(): number {
