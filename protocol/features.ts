@@ -95,6 +95,8 @@ export const LEVELS = [
       "unlockedReads",
       /** Leaders count their keys on request, and keep the counts current. */
       "keyCounters",
+      /** A query may say that it is a repetition. */
+      "repeatedQueries",
     ],
   },
 ] as const satisfies readonly {

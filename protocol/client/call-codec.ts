@@ -25,6 +25,8 @@ export interface Pipeline {
   readonly cursor?: number | undefined;
   /** Asks for `CallResult.scriptKeys` and `CallResult.record`. */
   readonly wantsScriptKeys?: boolean | undefined;
+  /** The sender has dropped an earlier result of this query, so statistics, MONITOR and the like must not see it again. Feature level 5. */
+  readonly isRepeat?: boolean | undefined;
 }
 
 /** Identifies a client that may block, so that the leader can wake it. */
@@ -119,7 +121,7 @@ function headerBytes(length: number): number {
 /** `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false }: Pipeline,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
@@ -131,6 +133,7 @@ export function encodePipeline(
   }
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
+  if (isRepeat) scratch.nil();
   scratch.bool(wantsScriptKeys);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
@@ -158,6 +161,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const database = reader.text() || undefined;
   const ticket = reader.takeNil() ? undefined : readTicket(reader);
   const cursor = reader.takeNil() ? undefined : reader.uint();
+  const isRepeat = reader.takeNil() || undefined;
   const wantsScriptKeys = reader.bool() || undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
@@ -165,7 +169,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat };
 }
 
 export function encodeResult(

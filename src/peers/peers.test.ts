@@ -120,6 +120,7 @@ class Node {
     });
     this.server = createServer({
       work: workMeter(),
+      isDiskCold: () => false,
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,

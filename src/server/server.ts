@@ -86,6 +86,8 @@ export interface ServerParts {
   readonly requiresTls?: () => boolean;
   /** Limits the commands that connections execute themselves, and sends the node's heartbeats from within them. */
   readonly work: WorkMeter;
+  /** See `DiskReads.isCold`. */
+  readonly isDiskCold: () => boolean;
 }
 
 export function createServer(parts: ServerParts): Server {

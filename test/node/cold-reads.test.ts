@@ -273,3 +273,33 @@ test.each([1, 16])(
     expect(pages).toBeGreaterThan(10);
   },
 );
+
+test("after DBSIZE, a SET of a cold key still waits alone", async () => {
+  const { node, client } = await start();
+  await client.call("DBSIZE");
+  await node.chill();
+  const other = await connect(node);
+  await other.call("SET", "warm", "1");
+  node.stall();
+  const parked = client.call("SET", "key1", "y");
+  await fetching(node);
+  expect(await other.call("INCR", "warm")).toBe(":2");
+  node.resume();
+  expect([await parked, await client.call("DBSIZE")]).toEqual(["+OK", ":301"]);
+});
+
+test.each([1, 3])("reads behind a parked read of their pipeline count once, on %d nodes", async (count) => {
+  const code = `#!lua name=library\nlocal calls = 0 redis.register_function{function_name = 'f', flags = {'no-writes'},
+    callback = function(keys) calls = calls + 1 redis.call('exists', keys[1]) return calls end}`;
+  await start(count, {}, [["FUNCTION", "LOAD", code]]);
+  const isLeader = ({ memory }: ColdNode) => memory.node.components!.host.replicas[1]!.isLeader;
+  const client = await connect(nodes.find((node) => !isLeader(node)) ?? nodes[0]!);
+  await client.call("SET", "warm", "1");
+  const script = ["EVAL_RO", "return redis.call('strlen', 'warm')", "1", "warm"];
+  await client.call(...script);
+  await client.pipeline([["GET", "key1"], script]);
+  const statistics = await (await connect(nodes.find(isLeader)!)).call("INFO", "commandstats");
+  expect(statistics).toContain("cmdstat_strlen:calls=2,");
+  const calls = KEYS.slice(0, 50).map((key, i) => ["FCALL_RO", "f", "1", i % 2 === 0 ? key : "warm"]);
+  expect((await client.pipeline(calls)).at(-1)).toBe(":50");
+});

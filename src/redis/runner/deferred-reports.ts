@@ -1,12 +1,14 @@
+import { sizeOfStep } from "../../../protocol/client/call-codec.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 
 /** A report may hold the arguments of a command, and a script may call millions of commands. */
-const REPORTS_MAX = 16_384;
+const HELD_BYTES_MAX = 16 * 1024 * 1024;
+const REPORT_BYTES = 1024;
 
 /**
  * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of making them, so that
- * statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step has very many reports, it calls `makeFinal`, and makes
+ * statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step has very many or very large reports, it calls `makeFinal`, and makes
  * them at once if that returns `true`.
  */
 export function withDeferredReports(
@@ -16,8 +18,10 @@ export function withDeferredReports(
   makeFinal?: () => boolean,
 ): RunnerDependencies {
   const { access, statistics, keyEvents } = node;
-  const defer = (report: () => void): void => {
-    if (reports.push(report) < REPORTS_MAX || !makeFinal?.()) return;
+  let heldBytes = 0;
+  const defer = (report: () => void, bytes = 0): void => {
+    heldBytes = (reports.push(report) === 1 ? 0 : heldBytes) + REPORT_BYTES + bytes;
+    if (heldBytes < HELD_BYTES_MAX || !makeFinal?.()) return;
     for (const deferred of reports.splice(0)) deferred();
   };
   // The lookups of an MGET share one report.
@@ -49,8 +53,20 @@ export function withDeferredReports(
     },
     keyEvents: {
       wantsMisses: keyEvents.wantsMisses,
-      happened: (keyspace, key, name) => defer(() => keyEvents.happened(keyspace, key, name)),
+      happened: (keyspace, key, name) => defer(() => keyEvents.happened(keyspace, key, name), key.length),
     },
-    monitor: (command, args, database) => defer(() => node.monitor(command, args, database)),
+    monitor: (command, args, database) =>
+      defer(() => node.monitor(command, args, database), sizeOfStep(args)),
+  };
+}
+
+/** The node, for a query that has reported in an earlier request. The ACL log still gets its denials, because any client may claim that. */
+export function withoutReports(node: RunnerDependencies): RunnerDependencies {
+  const ignore = (): void => {};
+  return {
+    ...node,
+    statistics: { count: ignore, countError: ignore, lookedUp: ignore },
+    keyEvents: { wantsMisses: false, happened: ignore },
+    monitor: ignore,
   };
 }

@@ -43,7 +43,7 @@ import { findKeys } from "../key-specs.ts";
 import { LuaHost } from "../lua/lua-host.ts";
 import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
-import { withDeferredReports } from "./deferred-reports.ts";
+import { withDeferredReports, withoutReports } from "./deferred-reports.ts";
 import { commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
@@ -165,7 +165,7 @@ export class RedisRunner implements CommandRunner {
     const { ticket, cursor, steps } = pipeline;
     const { scope } = transaction;
     const input = { request, pipeline, transaction, work, scripts };
-    const execution = new Execution(this.#nodeFor(steps, scope, trial), this.#lua, this.#writer, input);
+    const execution = new Execution(this.#nodeFor(pipeline, scope, trial), this.#lua, this.#writer, input);
     if (ticket !== undefined && trial === undefined)
       this.waiters.returned(execution.user, ticket, transaction);
     const resumed =
@@ -265,26 +265,28 @@ export class RedisRunner implements CommandRunner {
    * The dependencies for the steps, with deferred reports if a step may run again. A single command in a group needs no deferral, because
    * it meets its obstacles before it reports anything, unless it reads several keys from the disk. That keeps the most frequent request cheap.
    */
-  #nodeFor(steps: readonly Step[], scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
+  #nodeFor({ steps, isRepeat }: Pipeline, scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
+    const node = isRepeat ? withoutReports(this.#node) : this.#node;
     if (trial !== undefined) {
       const { clock } = this.#node;
       const replayed = { nowMs: () => clock.nowMs(), timer: clock.timer.bind(clock), wallMs: trial.wallMs };
-      return { ...withDeferredReports(this.#node, this.#reports, trial.random), clock: replayed };
+      return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
     }
-    if (!scope.mayMeetObstacle && !scope.mayMiss) return this.#node;
+    if (!scope.mayMeetObstacle && !scope.mayMiss) return node;
     const mayRepeat = steps.some((step) => {
       if (isMultiBlock(step)) return true;
       const command = commandOf(this.#node, step);
       return command?.isScript || (command?.isRead && command.hasSeveralKeys && step.length > 2);
     });
-    if (!mayRepeat) return this.#node;
+    if (!mayRepeat) return node;
     // A very long step waits for the disk instead of holding its reports in memory.
     const isFinal = (): boolean => {
+      if (scope.misses > 0) this.#reports.length = 0;
       if (scope.mayMeetObstacle || scope.misses > 0) return false;
       scope.allowMisses(false);
       return true;
     };
-    return withDeferredReports(this.#node, this.#reports, this.#random, isFinal);
+    return withDeferredReports(node, this.#reports, this.#random, isFinal);
   }
 
   #block(

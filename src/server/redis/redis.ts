@@ -59,6 +59,7 @@ export interface RedisServerDependencies {
   readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
   readonly work: WorkMeter;
+  readonly isDiskCold: () => boolean;
   readonly sampler: RequestSampler;
 }
 
@@ -67,6 +68,7 @@ const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
 /** Accepts Redis connections, and holds what they share. */
 export class RedisServer implements RedisConnectionServer {
   readonly guard: CommandGuard;
+  readonly isDiskCold: () => boolean;
   readonly work: WorkMeter;
   readonly clock: Clock;
   readonly random: Random;
@@ -114,6 +116,7 @@ export class RedisServer implements RedisConnectionServer {
   constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
     const { work } = deps;
     this.work = work;
+    this.isDiskCold = deps.isDiskCold;
     this.guard = new CommandGuard(deps.handler, deps.env, work);
     this.clock = this.guard.clock;
     this.later = this.guard.later;

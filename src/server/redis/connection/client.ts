@@ -16,5 +16,7 @@ export interface Client extends ConnectedClient {
 export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies, "times"> {
   readonly log: Log;
   readonly guard: CommandGuard;
+  /** Whether reads of this node have missed the page cache lately. */
+  readonly isDiskCold: () => boolean;
   moved: number;
 }

@@ -31,7 +31,7 @@ import { hasCoordinator } from "./plan.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
 import { ReadOrder } from "./read-order.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import { callOf, isError, scoped } from "./requests.ts";
+import { callOf, isError, repeated, scoped } from "./requests.ts";
 import { ScatterGather } from "./scatter-gather.ts";
 import type { Route, Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
@@ -64,6 +64,12 @@ export class Dispatcher implements ReplySink {
 
   get isRepeatingReads(): boolean {
     return this.#readOrder.isRepeating;
+  }
+
+  /** Whether a read that is sent now is likely to overtake an earlier one, and so to run twice. */
+  get mayRepeatRead(): boolean {
+    const order = this.#readOrder;
+    return !order.isEmpty && (order.hasDroppedLately || this.#client.server.isDiskCold());
   }
 
   start(pending: PendingCommand, route: Route): void {
@@ -153,7 +159,11 @@ export class Dispatcher implements ReplySink {
       const response = withoutSiblings(received);
       const value = response.kind === "value" ? response.value : undefined;
       if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
-      if (pending.orderedRead !== undefined && !this.#readOrder.accepts(pending.orderedRead)) return;
+      const { orderedRead } = pending;
+      if (orderedRead !== undefined && !this.#readOrder.accepts(orderedRead)) {
+        if (value !== undefined) orderedRead.request = repeated(this.#client, orderedRead.request, value);
+        return;
+      }
       if (response.kind === "error" && this.#resend(pending, response.error)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
       if (pending.batch === undefined) this.#writeResponse(pending, response);

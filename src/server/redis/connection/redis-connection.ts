@@ -229,9 +229,13 @@ export class RedisConnection implements ConnectionProtocol, Client {
     return waits;
   }
 
-  #waitsForFunctions({ command, args }: PendingCommand): boolean {
+  #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
-    return reads === true && !this.server.functions.isReadyFor(args, this.#resume);
+    if (reads !== true) return false;
+    // Even a read-only function may change its variables, so it should not run twice.
+    return (
+      (isReadOnly && this.#dispatcher.mayRepeatRead) || !this.server.functions.isReadyFor(args, this.#resume)
+    );
   }
 
   /** A blocking command is not counted, because it may stay in flight for any time. */

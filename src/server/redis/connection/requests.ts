@@ -9,6 +9,7 @@ import {
   type ClientResponse,
   type Consistency,
   NO_SESSION,
+  type ReadRequest,
 } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText } from "../../../redis/errors.ts";
@@ -61,6 +62,15 @@ export function callOf(
   const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
   const request = localCall(homeKey ?? key ?? NO_KEY, pipeline, protocolVersion, consistency);
   return isCoordinated ? coordinated(request) : request;
+}
+
+/** A read whose `result` was dropped, to be sent again. */
+export function repeated({ server }: Client, request: ReadRequest, result: Uint8Array): ReadRequest {
+  const { pipeline } = request as LocalCall;
+  if (pipeline === undefined || !server.features.isActive("repeatedQueries")) return request;
+  if (decodeResult(result).replies.length === 0) return request;
+  const repetition = { ...request, pipeline: { ...pipeline, isRepeat: true } };
+  return repetition;
 }
 
 /** For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn` reads the response. */
