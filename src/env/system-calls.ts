@@ -17,109 +17,91 @@ const FLOCK_START = 8;
 const FLOCK_LENGTH = 16;
 
 /** glibc and musl. */
-const LIBRARIES = ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`] as const;
+const LINUX_LIBRARIES =
+  process.platform === "linux"
+    ? ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`]
+    : [];
 
-let known: { readonly lock: LockBytes | undefined } | undefined;
+/** Returns a function that loads the binding with its first call, from the first library that has it. */
+function binding<Bound>(names: readonly string[], bind: (name: string) => Bound): () => Bound | undefined {
+  const load = (): Bound | undefined => {
+    for (const name of names) {
+      try {
+        return bind(name);
+      } catch {
+        // Another C library, or a system that forbids this.
+      }
+    }
+    return undefined;
+  };
+  let loaded: { readonly bound: Bound | undefined } | undefined;
+  return () => {
+    loaded ??= { bound: load() };
+    return loaded.bound;
+  };
+}
 
 /** `undefined` where there are no such locks, or where the C library can't be called. */
-export function lockBytes(): LockBytes | undefined {
-  known ??= { lock: process.platform === "linux" ? load() : undefined };
-  return known.lock;
-}
-
-function load(): LockBytes | undefined {
-  for (const name of LIBRARIES) {
-    try {
-      const { symbols } = dlopen(name, {
-        fcntl: { args: ["i32", "i32", "ptr"], returns: "i32" },
-        __errno_location: { args: [], returns: "ptr" },
-      });
-      return (descriptor, start, length) => {
-        const flock = new DataView(new ArrayBuffer(FLOCK_BYTES));
-        flock.setInt16(FLOCK_TYPE, F_WRLCK, true);
-        flock.setBigInt64(FLOCK_START, BigInt(start), true);
-        flock.setBigInt64(FLOCK_LENGTH, BigInt(length), true);
-        if (symbols.fcntl(descriptor, F_OFD_SETLK, ptr(flock)) === 0) return "locked";
-        const errno = read.i32(symbols.__errno_location()!, 0);
-        const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] ?? "EIO";
-        return code === "EAGAIN" || code === "EWOULDBLOCK" || code === "EACCES" ? "held" : code;
-      };
-    } catch {
-      // Another C library, or a system that forbids this.
-    }
-  }
-  return undefined;
-}
+export const lockBytes: () => LockBytes | undefined = binding(LINUX_LIBRARIES, (name): LockBytes => {
+  const { symbols } = dlopen(name, {
+    fcntl: { args: ["i32", "i32", "ptr"], returns: "i32" },
+    __errno_location: { args: [], returns: "ptr" },
+  });
+  return (descriptor, start, length) => {
+    const flock = new DataView(new ArrayBuffer(FLOCK_BYTES));
+    flock.setInt16(FLOCK_TYPE, F_WRLCK, true);
+    flock.setBigInt64(FLOCK_START, BigInt(start), true);
+    flock.setBigInt64(FLOCK_LENGTH, BigInt(length), true);
+    if (symbols.fcntl(descriptor, F_OFD_SETLK, ptr(flock)) === 0) return "locked";
+    const errno = read.i32(symbols.__errno_location()!, 0);
+    const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] ?? "EIO";
+    return code === "EAGAIN" || code === "EWOULDBLOCK" || code === "EACCES" ? "held" : code;
+  };
+});
 
 /** Reads what the page cache has, and starts to fetch the rest. Returns the number of bytes; -1: the file has no such reads. */
 export type ReadNoWait = (descriptor: number, target: Uint8Array, length: number, position: number) => number;
 
 const RWF_NOWAIT = 8;
 
-let noWait: { readonly read: ReadNoWait | undefined } | undefined;
-
 /** `undefined` where the C library has no `preadv2`, or can't be called. */
-export function readNoWait(): ReadNoWait | undefined {
-  noWait ??= { read: process.platform === "linux" ? loadRead() : undefined };
-  return noWait.read;
-}
-
-function loadRead(): ReadNoWait | undefined {
-  for (const name of LIBRARIES) {
-    try {
-      const { preadv2, __errno_location } = dlopen(name, {
-        preadv2: { args: ["i32", "ptr", "i32", "i64", "i32"], returns: "i32" },
-        __errno_location: { args: [], returns: "ptr" },
-      }).symbols;
-      const errno = __errno_location()!;
-      const { EOPNOTSUPP, ENOSYS, EINVAL, EPERM } = constants.errno;
-      const unsupported = [EOPNOTSUPP, ENOSYS, EINVAL, EPERM];
-      // A `struct iovec` of a little-endian 64-bit system, in halves of its two fields.
-      const vector = new Uint32Array(new ArrayBuffer(16));
-      return (descriptor, target, length, position) => {
-        if (length > target.length) throw new RangeError("the target of a read is too short");
-        const address = ptr(target);
-        vector[0] = address >>> 0;
-        vector[1] = address / 2 ** 32;
-        vector[2] = length;
-        const count = preadv2(descriptor, vector, 1, position, RWF_NOWAIT);
-        if (count >= 0) return count;
-        // Any other error counts as a miss. The read that waits will report a failing disk.
-        return unsupported.includes(read.i32(errno, 0)) ? -1 : 0;
-      };
-    } catch {
-      // Another C library, or a system that forbids this.
-    }
-  }
-  return undefined;
-}
+export const readNoWait: () => ReadNoWait | undefined = binding(LINUX_LIBRARIES, (name): ReadNoWait => {
+  const { preadv2, __errno_location } = dlopen(name, {
+    preadv2: { args: ["i32", "ptr", "i32", "i64", "i32"], returns: "i32" },
+    __errno_location: { args: [], returns: "ptr" },
+  }).symbols;
+  const errno = __errno_location()!;
+  const { EOPNOTSUPP, ENOSYS, EINVAL, EPERM } = constants.errno;
+  const unsupported = [EOPNOTSUPP, ENOSYS, EINVAL, EPERM];
+  // A `struct iovec` of a little-endian 64-bit system, in halves of its two fields.
+  const vector = new Uint32Array(new ArrayBuffer(16));
+  return (descriptor, target, length, position) => {
+    if (length > target.length) throw new RangeError("the target of a read is too short");
+    const address = ptr(target);
+    vector[0] = address >>> 0;
+    vector[1] = address / 2 ** 32;
+    vector[2] = length;
+    const count = preadv2(descriptor, vector, 1, position, RWF_NOWAIT);
+    if (count >= 0) return count;
+    // Any other error counts as a miss. The read that waits will report a failing disk.
+    return unsupported.includes(read.i32(errno, 0)) ? -1 : 0;
+  };
+});
 
 const POLLOUT = 4;
 /** The length of `struct pollfd`, and the offset of its events. */
 const POLLFD_BYTES = 8;
 const POLLFD_EVENTS = 4;
 
-let poll: ((descriptor: number) => boolean) | undefined;
+const poll = binding(
+  process.platform === "darwin" ? ["libSystem.B.dylib"] : LINUX_LIBRARIES,
+  (name) => dlopen(name, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" } }).symbols.poll,
+);
 
 /** Whether a write to the descriptor would not wait. Always `true` where the C library can't be called. */
 export function isWritable(descriptor: number): boolean {
-  poll ??= loadPoll();
-  return poll(descriptor);
-}
-
-function loadPoll(): (descriptor: number) => boolean {
-  for (const name of process.platform === "darwin" ? ["libSystem.B.dylib"] : LIBRARIES) {
-    try {
-      const { symbols } = dlopen(name, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" } });
-      return (descriptor) => {
-        const asked = new DataView(new ArrayBuffer(POLLFD_BYTES));
-        asked.setInt32(0, descriptor, true);
-        asked.setInt16(POLLFD_EVENTS, POLLOUT, true);
-        return symbols.poll(ptr(asked), 1, 0) !== 0;
-      };
-    } catch {
-      // Another C library, or a system that forbids this.
-    }
-  }
-  return () => true;
+  const asked = new DataView(new ArrayBuffer(POLLFD_BYTES));
+  asked.setInt32(0, descriptor, true);
+  asked.setInt16(POLLFD_EVENTS, POLLOUT, true);
+  return poll()?.(ptr(asked), 1, 0) !== 0;
 }
