@@ -96,7 +96,11 @@ export class GroupSpace {
 
   /** Whether the engine is behind or full and should get no more data now. */
   get isFull(): boolean {
-    return this.#engine.pressure === "stop" || this.#engine.readOnlyReason !== undefined;
+    return this.#engine.pressure === "stop" || this.isReadOnly;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#engine.readOnlyReason !== undefined;
   }
 
   get #inactive(): Generation {

@@ -204,6 +204,20 @@ describe("a receiver", () => {
     expect(receiver.receive(parts[1]!).ack).toMatchObject({ next: 2, refused: false });
   });
 
+  test("continues a stream during a write stall, but begins none, and takes nothing on a full disk", () => {
+    const to = new Side();
+    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const parts = allParts(full(40));
+    Object.assign(to.engine, { pressure: "stop" });
+    expect(receiver.receive(parts[0]!).ack).toBeUndefined();
+    Object.assign(to.engine, { pressure: "none" });
+    receiver.receive(parts[0]!);
+    Object.assign(to.engine, { pressure: "stop" });
+    expect(receiver.receive(parts[1]!).ack).toMatchObject({ next: 2, refused: false });
+    Object.assign(to.engine, { readOnlyReason: "the disk is full" });
+    expect(receiver.receive(parts[2]!).ack).toBeUndefined();
+  });
+
   test("refuses a part with a wrong digest, and a stream without its beginning", () => {
     const to = new Side();
     const receiver = new SnapshotReceiver(n2, to.space, sound);

@@ -44,9 +44,9 @@ interface Stream {
  * Receives a snapshot from a leader. The entries go to the inactive generation of the group's space and mean nothing until
  * the group switches generations.
  *
- * Parts are taken in order, each once, and acknowledged once they are in the engine. If the engine is full, nothing
- * is acknowledged, and the sender waits. A newer stream replaces an older one. Damage or an impossible value ends the
- * stream and changes nothing else.
+ * Parts are taken in order, each once, and acknowledged once they are in the engine. During a write stall no stream begins. One that has
+ * begun continues until the sender's window is full, because `HeldAcks` withholds the acknowledgements; a dropped part would come again only
+ * after a second. A newer stream replaces an older one. Damage or an impossible value ends the stream and changes nothing else.
  */
 export class SnapshotReceiver {
   readonly #self: NodeId;
@@ -67,7 +67,7 @@ export class SnapshotReceiver {
     // This node does not have the beginning of the stream, perhaps because it has restarted.
     if (stream === undefined) return answered(this.#answer(part, 0, true));
     if (part.part !== stream.next) return answered(this.#answer(part, stream.next, false));
-    if (this.#space?.isFull === true) return answered(undefined);
+    if (stream.next === 0 ? this.#space?.isFull : this.#space?.isReadOnly) return answered(undefined);
     try {
       this.#take(stream, part);
     } catch (error) {

@@ -11,7 +11,7 @@ import type { StreamBudget } from "./stream-budget.ts";
 
 /** Unacknowledged parts are sent again after this time, which doubles with each try. */
 const RESEND_MS = 1000;
-/** A receiver drops parts during a write stall. It must get them again before the whole transfer fails. */
+/** A receiver drops the first parts during a write stall, and all while its disk is full. It must get them again before the whole transfer fails. */
 const RESEND_MS_MAX = 4000;
 
 export interface SenderDependencies {
