@@ -81,6 +81,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   hasLeft = false;
   receivedBytes = 0;
   writeBytes = 0;
+  extraBytes = 0;
   /** When bytes last arrived, on the monotonic clock. */
   lastReceivedMs: number;
   readonly #connection: Connection;

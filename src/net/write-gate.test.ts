@@ -7,6 +7,7 @@ const MIB = 1024 * 1024;
 /** A connection that sends writes of 1 MiB for as long as the gate admits them. */
 class Loader {
   writeBytes = 0;
+  extraBytes = 0;
   admitted = 0;
   readonly #gate: WriteGate;
   readonly #inFlight: number[] = [];
@@ -38,11 +39,43 @@ test("connections take turns at the bound, and those with little in flight pass"
     await clock.step();
   }
   expect(loaders.map(({ admitted }) => admitted)).toEqual([18, 2, 2]);
-  const idle = { writeBytes: 0, resumeWrites() {} };
+  const idle = { writeBytes: 0, extraBytes: 0, resumeWrites() {} };
   expect([1, 2, 3].map(() => gate.admit(idle, 100_000))).toEqual([0, 0, undefined]);
-  const admit = (bytes: number) => gate.admit({ writeBytes: 0, resumeWrites() {} }, bytes);
+  const admit = (bytes: number) => gate.admit({ writeBytes: 0, extraBytes: 0, resumeWrites() {} }, bytes);
   for (let i = 0; i < 64; i++) admit(MIB / 4);
   expect([admit(100_000), admit(300)]).toEqual([undefined, 0]);
+});
+
+test("modest writers do not take the room of a connection that waits", async () => {
+  const clock = new VirtualClock();
+  const gate = new WriteGate(clock);
+  const [first, second] = [new Loader(gate), new Loader(gate)];
+  for (let i = 0; i < 32; i++)
+    expect(gate.admit({ writeBytes: 0, extraBytes: 0, resumeWrites() {} }, MIB / 4)).toBe(0);
+  first.answer(2);
+  await clock.step();
+  first.answer(2);
+  await clock.step();
+  expect(second.admitted).toBe(2);
+});
+
+test("a connection that has exceeded its share continues after its own writes, while those of others are stuck", async () => {
+  const clock = new VirtualClock();
+  const gate = new WriteGate(clock);
+  const stuck = new Loader(gate);
+  const admitted: (number | undefined)[] = [];
+  const writer = {
+    writeBytes: 0,
+    extraBytes: 0,
+    resumeWrites: () => admitted.push(gate.admit(writer, MIB / 4)),
+  };
+  writer.resumeWrites();
+  writer.resumeWrites();
+  await clock.step();
+  expect(admitted).toEqual([0, undefined]);
+  gate.release(writer, MIB / 4, 0, true);
+  await clock.step();
+  expect([admitted, stuck.admitted]).toEqual([[0, undefined, 0], 16]);
 });
 
 test("a closed connection leaves its room to the others", async () => {

@@ -16,15 +16,17 @@ const DOUBLING_MS = 2000;
 const SMALL_BYTES = 4096;
 
 /**
- * Beyond the bound, and up to twice as much, each connection may still have this share of it in flight. So ordinary clients continue while
- * the writes of a bulk load are stuck, for example in a group without a majority.
+ * At a full gate, each connection may still have this share of the bound in flight. So ordinary clients continue while the writes of a bulk
+ * load are stuck, for example in a group without a majority. These extra bytes have a second bound of the same size, so that they take no
+ * room from the connections that wait.
  */
 const CONNECTION_SHARE = 1 / 64;
 
 /** What the gate knows of one connection. */
 export interface Writer {
-  /** Maintained by the gate: the counted bytes of its writes in flight. */
+  /** Maintained by the gate: the bytes of its writes in flight, and those of them that have passed a full gate. */
   writeBytes: number;
+  extraBytes: number;
   /** Handles the requests that have waited, before it returns. */
   resumeWrites(): void;
 }
@@ -33,11 +35,12 @@ export class WriteGate {
   readonly #clock: Pick<Clock, "endOfTurn">;
   readonly #turn: TurnClock;
   #bytes = 0;
+  #extraBytes = 0;
   /** The bound when it was last lowered, and the time of that. */
   #lowered = BYTES_MAX;
   #loweredMs = Number.NEGATIVE_INFINITY;
-  /** In the order in which they get room. */
-  readonly #waiting = new Set<Writer>();
+  /** In the order in which they get room, each with the size of its next write. */
+  readonly #waiting = new Map<Writer, number>();
   #resumed: Writer | undefined;
   #isScheduled = false;
 
@@ -59,13 +62,13 @@ export class WriteGate {
   /** Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the connection must wait for `resumeWrites`. */
   admit(writer: Writer, bytes: number): number | undefined {
     const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
-    if (!(isFirst && this.#hasRoom) && !this.#isModest(writer, bytes)) {
-      this.#waiting.add(writer);
-      this.#schedule();
+    if (isFirst && this.#hasRoom) this.#count(writer, bytes, 0);
+    else if (this.#isModest(writer, bytes)) this.#count(writer, bytes, bytes);
+    else {
+      this.#waiting.set(writer, bytes);
+      if (this.#hasRoom) this.#schedule();
       return undefined;
     }
-    this.#bytes += bytes;
-    writer.writeBytes += bytes;
     return this.#turn.nowMs();
   }
 
@@ -78,22 +81,27 @@ export class WriteGate {
       this.#lowered = Math.max(BYTES_MIN, Math.min(this.#bound, this.#bytes) / 2);
       this.#loweredMs = this.#turn.nowMs();
     }
-    this.#bytes -= bytes;
-    writer.writeBytes -= bytes;
+    this.#count(writer, -bytes, -Math.min(bytes, writer.extraBytes));
     this.#schedule();
   }
 
   closed(writer: Writer): void {
     this.#waiting.delete(writer);
-    this.#bytes -= writer.writeBytes;
-    writer.writeBytes = 0;
+    this.#count(writer, -writer.writeBytes, -writer.extraBytes);
     this.#schedule();
+  }
+
+  #count(writer: Writer, bytes: number, extraBytes: number): void {
+    this.#bytes += bytes;
+    writer.writeBytes += bytes;
+    this.#extraBytes += extraBytes;
+    writer.extraBytes += extraBytes;
   }
 
   #isModest({ writeBytes }: Writer, bytes: number): boolean {
     if (writeBytes === 0 && bytes <= SMALL_BYTES) return true;
     const bound = this.#bound;
-    return writeBytes + bytes <= bound * CONNECTION_SHARE && this.#bytes < 2 * bound;
+    return writeBytes + bytes <= bound * CONNECTION_SHARE && this.#extraBytes < bound;
   }
 
   get #bound(): number {
@@ -101,24 +109,25 @@ export class WriteGate {
   }
 
   get #hasRoom(): boolean {
-    return this.#bytes < this.#lowered || this.#bytes < this.#bound;
+    const bytes = this.#bytes - this.#extraBytes;
+    return bytes < this.#lowered || bytes < this.#bound;
   }
 
   #schedule(): void {
-    if (this.#waiting.size === 0 || this.#isScheduled || !this.#hasRoom) return;
+    if (this.#waiting.size === 0 || this.#isScheduled) return;
     this.#isScheduled = true;
     this.#clock.endOfTurn(this.#resume);
   }
 
   readonly #resume = (): void => {
     this.#isScheduled = false;
-    for (const writer of [...this.#waiting]) {
-      if (!this.#hasRoom) break;
+    for (const [writer, bytes] of [...this.#waiting]) {
+      if (!this.#hasRoom && !this.#isModest(writer, bytes)) continue;
       if (!this.#waiting.delete(writer)) continue;
       this.#resumed = writer;
       writer.resumeWrites();
     }
     this.#resumed = undefined;
-    this.#schedule();
+    if (this.#hasRoom) this.#schedule();
   };
 }
