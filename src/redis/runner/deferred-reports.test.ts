@@ -2,15 +2,21 @@ import { expect, test } from "bun:test";
 import { seededRandom } from "../../lib/prng.ts";
 import { withDeferredReports } from "./deferred-reports.ts";
 
-test("a step does not hold the arguments of all its commands", () => {
-  let shown = 0;
-  const node = { access: {}, keyEvents: {}, monitor: () => shown++ };
-  const reports: (() => void)[] = [];
-  const deferring = withDeferredReports(node as never, reports, seededRandom(1), () => true);
-  const args = [new Uint8Array(1024 * 1024)];
-  for (let i = 0; i < 100; i++) {
-    deferring.monitor({} as never, args, "0");
-    expect(reports.length).toBeLessThan(16);
-  }
-  expect(shown + reports.length).toBe(100);
-});
+test.each([true, false])(
+  "a step does not hold the arguments of all its commands (may be final: %p)",
+  (isFinal) => {
+    const shown: number[] = [];
+    const monitor = (_: unknown, args: Uint8Array[]) => shown.push(args.at(-1)!.length);
+    const node = { access: {}, keyEvents: {}, isMonitored: () => true, monitor };
+    const reports: (() => void)[] = [];
+    const deferring = withDeferredReports(node as never, reports, seededRandom(1), () => isFinal);
+    const args = [new Uint8Array(3), new Uint8Array(1024 * 1024)];
+    for (let i = 0; i < 100; i++) {
+      deferring.monitor({} as never, args, "0");
+    }
+    const before = shown.length;
+    for (const report of reports) report();
+    expect(shown).toHaveLength(100);
+    expect(shown.slice(before).reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(17 * 1024 * 1024);
+  },
+);

@@ -5,11 +5,12 @@ import type { RunnerDependencies } from "./dependencies.ts";
 /** A report may hold the arguments of a command, and a script may call millions of commands. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const REPORT_BYTES = 1024;
+const SHORTENED_BYTES = 128;
 
 /**
  * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of making them, so that
  * statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step has very many or very large reports, it calls `makeFinal`, and makes
- * them at once if that returns `true`.
+ * them at once if that returns `true`. Otherwise MONITOR shows only the beginning of further long arguments.
  */
 export function withDeferredReports(
   node: RunnerDependencies,
@@ -55,9 +56,15 @@ export function withDeferredReports(
       wantsMisses: keyEvents.wantsMisses,
       happened: (keyspace, key, name) => defer(() => keyEvents.happened(keyspace, key, name), key.length),
     },
-    monitor: (command, args, database) =>
-      defer(() => node.monitor(command, args, database), sizeOfStep(args)),
+    monitor: (command, args, database) => {
+      const shown = reports.length > 0 && heldBytes >= HELD_BYTES_MAX ? args.map(shortened) : args;
+      defer(() => node.monitor(command, shown, database), sizeOfStep(shown));
+    },
   };
+}
+
+function shortened(argument: Uint8Array): Uint8Array {
+  return new Uint8Array(argument.subarray(0, SHORTENED_BYTES));
 }
 
 /** The node, for a query that has reported in an earlier request. The ACL log still gets its denials, because any client may claim that. */
@@ -67,6 +74,6 @@ export function withoutReports(node: RunnerDependencies): RunnerDependencies {
     ...node,
     statistics: { count: ignore, countError: ignore, lookedUp: ignore },
     keyEvents: { wantsMisses: false, happened: ignore },
-    monitor: ignore,
+    isMonitored: () => false,
   };
 }

@@ -40,6 +40,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   findCommand(name: Uint8Array): Command | undefined;
   /** Shows a command of a script to MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;
+  /** Whether `monitor` would show a command to anyone. */
+  isMonitored(): boolean;
   receiversOf(message: PublishedMessage): number;
   /** The text of INFO. */
   info(sections: Arguments): string;

@@ -286,7 +286,8 @@ export class Execution implements Environment, ScriptCaller {
     // The client's connection counts top-level commands in the statistics. Only those within MULTI or a script are counted here.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node, work } = this;
-    if (nesting === "lua") node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
+    if (nesting === "lua" && node.isMonitored())
+      node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
     if (nesting === "lua") this.scriptKeys?.add(command, args);
     const startMs = node.clock.nowMs();
     const { heldBytes } = work;

@@ -53,9 +53,8 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
         ? commands.get(command)
         : (findCopyStep(name) ?? findVersionedRead(name) ?? findFieldExpiryStep(name));
     },
-    monitor: (command, args, name) => {
-      if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });
-    },
+    monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
+    isMonitored: () => monitors.areWatching,
     receiversOf: ({ topic, channel }) => subscriptions.receiversOf(topic, channel),
     info: (sections) => currentInfo(server, sections),
     failureResponse: (error) => failureResponse(error, log),
