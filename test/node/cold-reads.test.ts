@@ -288,11 +288,44 @@ test("after DBSIZE, a SET of a cold key still waits alone", async () => {
   expect([await parked, await client.call("DBSIZE")]).toEqual(["+OK", ":301"]);
 });
 
+const COUNTING_READER = `#!lua name=library\nlocal calls = 0 redis.register_function{function_name = 'f', flags = {'no-writes'},
+  callback = function(keys) calls = calls + 1 redis.call('exists', keys[1]) return calls end}`;
+const isLeader = ({ memory }: ColdNode) => memory.node.components!.host.replicas[1]!.isLeader;
+
+/** The last reply of a pipeline, one of whose reads the leader parks until it has executed the others. */
+async function lastAfterParking(client: RespClient, leader: ColdNode, commands: string[][]) {
+  leader.stall();
+  const replies = client.pipeline(commands);
+  await fetching(leader);
+  await (await connect(leader)).call("SET", "other", "1");
+  leader.resume();
+  return (await replies).at(-1);
+}
+
+test("a function that is queued behind a write and a cold read counts once", async () => {
+  const { node, client } = await start(1, {}, [["FUNCTION", "LOAD", COUNTING_READER]]);
+  const call = ["FCALL_RO", "f", "1", "warm"];
+  await client.call("GET", "key0");
+  await client.call(...call);
+  const commands = [["SET", "warm", "1"], ["EXISTS", "warm", "key150"], call];
+  expect(await lastAfterParking(client, node, commands)).toBe(":2");
+});
+
+test("a follower learns from one connection that the reads of its leader overtake each other", async () => {
+  await start(3, {}, [["FUNCTION", "LOAD", COUNTING_READER]]);
+  const [leader, follower] = [nodes.find(isLeader)!, nodes.find((node) => !isLeader(node))!];
+  const [first, second] = [await connect(follower), await connect(follower)];
+  const call = ["FCALL_RO", "f", "1", "warm"];
+  await first.pipeline([["SET", "warm", "1"], call]);
+  await lastAfterParking(first, leader, [
+    ["GET", "key0"],
+    ["GET", "warm"],
+  ]);
+  expect(await lastAfterParking(second, leader, [["GET", "key150"], call])).toBe(":2");
+});
+
 test.each([1, 3])("reads behind a parked read of their pipeline count once, on %d nodes", async (count) => {
-  const code = `#!lua name=library\nlocal calls = 0 redis.register_function{function_name = 'f', flags = {'no-writes'},
-    callback = function(keys) calls = calls + 1 redis.call('exists', keys[1]) return calls end}`;
-  await start(count, {}, [["FUNCTION", "LOAD", code]]);
-  const isLeader = ({ memory }: ColdNode) => memory.node.components!.host.replicas[1]!.isLeader;
+  await start(count, {}, [["FUNCTION", "LOAD", COUNTING_READER]]);
   const client = await connect(nodes.find((node) => !isLeader(node)) ?? nodes[0]!);
   await client.call("SET", "warm", "1");
   const script = ["EVAL_RO", "return redis.call('strlen', 'warm')", "1", "warm"];

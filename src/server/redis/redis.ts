@@ -69,6 +69,7 @@ const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
 export class RedisServer implements RedisConnectionServer {
   readonly guard: CommandGuard;
   readonly isDiskCold: () => boolean;
+  overtakenAtMs = Number.NEGATIVE_INFINITY;
   readonly work: WorkMeter;
   readonly clock: Clock;
   readonly random: Random;

@@ -38,6 +38,7 @@ import { StreamedReply } from "./streamed-reply.ts";
 
 /** The step of an EXEC that stays pending only for the local commands of its block. */
 const NO_STEP: Arguments = [];
+const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
 /** Carries out the plans of a connection's commands: sends their requests, and turns the responses into replies. */
@@ -68,8 +69,8 @@ export class Dispatcher implements ReplySink {
 
   /** Whether a read that is sent now is likely to overtake an earlier one, and so to run twice. */
   get mayRepeatRead(): boolean {
-    const order = this.#readOrder;
-    return !order.isEmpty && (order.hasDroppedLately || this.#client.server.isDiskCold());
+    const { clock, overtakenAtMs, isDiskCold } = this.#client.server;
+    return !this.#replies.isEmpty && (clock.nowMs() - overtakenAtMs < OVERTAKEN_LATELY_MS || isDiskCold());
   }
 
   start(pending: PendingCommand, route: Route): void {
@@ -161,6 +162,7 @@ export class Dispatcher implements ReplySink {
       if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
       const { orderedRead } = pending;
       if (orderedRead !== undefined && !this.#readOrder.accepts(orderedRead)) {
+        this.#client.server.overtakenAtMs = this.#client.server.clock.nowMs();
         if (value !== undefined) orderedRead.request = repeated(this.#client, orderedRead.request, value);
         return;
       }

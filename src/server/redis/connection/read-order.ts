@@ -19,8 +19,6 @@ export interface OrderedRead {
 const REPEATS_PER_REPLY = 2;
 /** While a read waits, this many may overtake it. If it waits for the disk, their own data is fetched meanwhile. */
 const DROPPED_MAX = 256;
-/** `hasDroppedLately` holds for this many replies. */
-const LATELY_REPLIES = 1000;
 
 /**
  * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in order, so they are sent without
@@ -31,8 +29,6 @@ export class ReadOrder {
   readonly #newest: (OrderedRead | undefined)[] = [];
   readonly #repeat: (read: OrderedRead) => void;
   #dropped = 0;
-  #inFlight = 0;
-  #repliesSinceDrop = LATELY_REPLIES;
 
   constructor(repeat: (read: OrderedRead) => void) {
     this.#repeat = repeat;
@@ -43,17 +39,8 @@ export class ReadOrder {
     return this.#dropped >= DROPPED_MAX;
   }
 
-  get isEmpty(): boolean {
-    return this.#inFlight === 0;
-  }
-
-  get hasDroppedLately(): boolean {
-    return this.#repliesSinceDrop < LATELY_REPLIES;
-  }
-
   /** A queued read may be sent after later ones. It must not wait for them, because their replies wait for its own. */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
-    this.#inFlight++;
     let previous = this.#newest[group];
     let next: OrderedRead | undefined;
     while (previous !== undefined && isBefore(position, previous.position)) {
@@ -72,14 +59,11 @@ export class ReadOrder {
     if (read.previous === undefined) return true;
     read.mustRepeat = true;
     this.#dropped++;
-    this.#repliesSinceDrop = 0;
     return false;
   }
 
   /** The command of `read` has replied. */
   remove({ previous, next, group }: OrderedRead): void {
-    this.#inFlight--;
-    this.#repliesSinceDrop++;
     if (next === undefined) this.#newest[group] = previous;
     else next.previous = previous;
     if (previous !== undefined) previous.next = next;
