@@ -959,7 +959,7 @@ export class Replica {
       this.#snapshots.stopSending();
       return;
     }
-    const failed = this.#snapshots.tick(this.#core.term, () => this.#core.status().replicas);
+    const failed = this.#snapshots.tick(this.#core.term, this.#core.status().replicas);
     for (const node of failed) this.#core.snapshotFailed(node);
   }
 

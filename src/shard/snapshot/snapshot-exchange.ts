@@ -121,16 +121,18 @@ export class SnapshotExchange {
    * failed. `replicas`: the other members, as the core knows them. To be called when the engine holds exactly the
    * applied entries.
    */
-  tick(term: Term, replicas: () => readonly Replica[]): readonly NodeId[] {
+  tick(term: Term, replicas: readonly Replica[]): readonly NodeId[] {
+    // A removed member does not respond. Its stream would use up the node's budget until it times out.
+    for (const sender of this.#senders)
+      if (!replicas.some(({ node }) => node === sender.to)) this.#end(sender);
     const givenUp = this.#senders.filter((sender) => !sender.tick());
     for (const sender of givenUp) this.#end(sender);
     const failed = givenUp.map(({ to }) => to);
     if (this.#waiting.length === 0 || !this.#deps.budget.hasRoom) return failed;
     const turn = this.#waiting;
     this.#waiting = [];
-    const known = replicas();
     for (const to of turn) {
-      const replica = known.find(({ node }) => node === to);
+      const replica = replicas.find(({ node }) => node === to);
       // The node was removed, or has caught up without a snapshot.
       if (replica?.state !== "snapshot") continue;
       // A stream to an unreachable member would block others until it fails. The core asks again once the member is

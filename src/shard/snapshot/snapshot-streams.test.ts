@@ -59,10 +59,10 @@ function end(self: typeof n1, parts: number, streams = 4) {
   return { engine, exchange, sent, budget, time, told, asked, state };
 }
 
-type Replica = ReturnType<Parameters<SnapshotExchange["tick"]>[1]>[number];
+type Replica = Parameters<SnapshotExchange["tick"]>[1][number];
 const lacking = (node: NodeId): Replica => ({ node, active: true, state: "snapshot" });
 const tick = ({ exchange }: ReturnType<typeof end>, replicas: readonly Replica[]) =>
-  exchange.tick(term(1), () => replicas);
+  exchange.tick(term(1), replicas);
 
 const partsOf = (sent: GroupMessage[]) =>
   sent.splice(0).filter((message): message is SnapshotPart => message.kind === "snapshotPart");
@@ -135,11 +135,20 @@ test("the log after a snapshot stays for as long as the receiver reduces its lag
 test("a failed transfer releases its engine snapshot", () => {
   const sender = end(n1, 20);
   sender.exchange.begin(n2, term(1));
-  expect(tick(sender, [])).toEqual([]);
+  expect(tick(sender, [lacking(n2)])).toEqual([]);
   sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
-  expect(tick(sender, [])).toEqual([n2]);
+  expect(tick(sender, [lacking(n2)])).toEqual([n2]);
   expect(sender.budget.active).toBe(0);
   expect(sender.exchange.oldestNeeded([], logIndex(100))).toBeUndefined();
+});
+
+test("the stream to a removed member gives its budget to the next one at once", () => {
+  const sender = end(n1, 20, 1);
+  sender.exchange.begin(n2, term(1));
+  sender.exchange.begin(n3, term(1));
+  sender.sent.length = 0;
+  expect(tick(sender, [lacking(n3)])).toEqual([]);
+  expect(new Set(partsOf(sender.sent).map(({ to }) => to))).toEqual(new Set([n3]));
 });
 
 test("a snapshot beyond the budget waits without cost, and shows the shard at its own start", () => {
