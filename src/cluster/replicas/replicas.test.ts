@@ -18,6 +18,7 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { endlessBudget } from "../../../test/support/work-meters.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
+import { NO_FLOOR } from "../../raft/types.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../../settings/timings.ts";
 import { LogStore } from "../../shard/log/log-store.ts";
 import type { Replica } from "../../shard/replica.ts";
@@ -87,6 +88,33 @@ test("a replica is destroyed once the metadata no longer names its node and its 
   expect(destroys([N2, N3], { voters: [N1, N2] })).toBe(false);
   expect(destroys([N2, N3], { ...others, outgoing: [N1] })).toBe(false);
   expect(destroys([N2, N3], { ...others, learners: [N1] })).toBe(false);
+});
+
+test("an initial voter that has begun to erase a shard's leaderless records waits until that is done", () => {
+  const current = { term: 2, index: 7, voters: [N2, N3], outgoing: [], learners: [] };
+  const set = {
+    shards: shardRange(0),
+    initialVoters: [N1],
+    desiredVoters: [N2],
+    desiredLearners: [],
+    current,
+  };
+  const savedMetadata = { settings: { shards: 2 }, initialGroups: 1 };
+  let polls = 0;
+  const replicas = new Replicas({
+    env: { clock: { nowMs: () => 0 }, random: seededRandom(1) },
+    self: N1,
+    isMetadataSaved: () => true,
+    leaderless: { prepareShard: () => ++polls < 0 },
+    logStore: { group: () => ({ floor: NO_FLOOR }) },
+    timings: timingsOf(DEFAULT_TIMING_OPTIONS),
+    membership: { appliedMetadata: { shards: [set] }, savedMetadata },
+    host: { group: () => undefined, canTake: () => true },
+  } as unknown as ReplicasDependencies);
+  replicas.follow();
+  set.desiredVoters = [N1];
+  replicas.follow();
+  expect([polls, replicas.machineOf(G1)]).toEqual([2, undefined]);
 });
 
 /**

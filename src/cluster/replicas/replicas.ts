@@ -45,8 +45,8 @@ export class Replicas {
   readonly #deps: ReplicasDependencies;
   readonly #factory: ReplicaFactory;
   readonly #machines = new Map<GroupId, KeyValueMachine>();
-  /** Shards without a replica whose leaderless records are deleted. */
-  readonly #erased = new Set<ShardId>();
+  /** Shards without a replica whose leaderless records are deleted; `false`: that has begun. */
+  readonly #erased = new Map<ShardId, boolean>();
   readonly #isRangeStored = new WeakMap<Replica, boolean>();
   /** The splits on this node since its start: all, those before the last flush of the engine began, and those that are flushed. */
   readonly #splits = { applied: 0, flushing: 0, flushed: 0 };
@@ -164,19 +164,23 @@ export class Replicas {
 
   /**
    * Whether no leaderless data of an earlier replica is left. The first replica of an initial voter keeps what it has, because other nodes
-   * may count on its records: the node has skipped a split, or has restarted before its group logged anything.
+   * may count on its records: the node has skipped a split, or has restarted before its group logged anything. But a deletion that has
+   * begun must be awaited, because the shard refuses leaderless requests until then.
    */
   #mayHold(set: NewGroup): boolean {
-    return this.#isFirstOfVoter(set) || this.#eraseLeaderless(set.shards);
+    if (!this.#isFirstOfVoter(set)) return this.#eraseLeaderless(set.shards);
+    return shardsIn(set.shards).every(
+      (shard) => !this.#erased.has(shard) || this.#eraseLeaderless(shardRange(shard)),
+    );
   }
 
   /** Starts to delete the leaderless records of the shards. Returns whether that is done. */
   #eraseLeaderless(range: ShardRange): boolean {
     const shards = shardsIn(range);
     for (const shard of shards) {
-      if (!this.#erased.has(shard) && this.#deps.leaderless.prepareShard(shard)) this.#erased.add(shard);
+      if (!this.#erased.get(shard)) this.#erased.set(shard, this.#deps.leaderless.prepareShard(shard));
     }
-    return shards.every((shard) => this.#erased.has(shard));
+    return shards.every((shard) => this.#erased.get(shard));
   }
 
   /** Whether this node is an initial voter of the group, and has destroyed no replica of it. A later one would lack what the first one knew. */
