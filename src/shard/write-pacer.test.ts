@@ -27,6 +27,18 @@ test("a leader's writes get slower as its strain grows, and none fails", async (
   expect(leader.host.pacer.heldMs).toBeGreaterThan(times.at(-1)! - times[0]!);
 });
 
+test("a pause ends early when the engine has caught up", async () => {
+  const hosts = new Hosts(1);
+  const leader = await hosts.leaderOf(1);
+  leader.engine.strain = 0.99;
+  leader.engine.unloggedBytes += VALUE.length;
+  await hosts.pass(100);
+  expect(leader.host.pacer.isHolding).toBe(true);
+  leader.engine.strain = 0;
+  await hosts.pass(100);
+  expect(leader.host.pacer.isHolding).toBe(false);
+});
+
 test("at a stop, a write waits until its timeout, and reads continue", async () => {
   const hosts = new Hosts(3);
   const leader = await hosts.leaderOf(1);

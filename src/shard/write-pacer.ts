@@ -26,7 +26,9 @@ export interface WritePacerDependencies {
 
 export class WritePacer {
   readonly #deps: WritePacerDependencies;
-  #isPausing = false;
+  /** The number of the current pause; 0: there is none. */
+  #pause = 0;
+  #pauses = 0;
   /** The bytes of the engine that have been paid for with `#owedMs`. */
   #countedBytes = 0;
   #owedMs = 0;
@@ -65,24 +67,28 @@ export class WritePacer {
     const bytes = engine.unloggedBytes - this.#countedBytes;
     if (bytes > 0) this.#owedMs = Math.min(PAUSE_MS_MAX, this.#owedMs + pauseMsOf(bytes, engine.strain));
     this.#countedBytes += bytes;
-    if (!this.#isPausing && this.#owedMs >= PAUSE_MS_MIN) {
-      this.#isPausing = true;
-      timer(this.#owedMs, this.#endPause);
+    // The end of a compaction may remove all strain at once.
+    if (this.#pause !== 0 && engine.strain === 0) [this.#pause, this.#owedMs] = [0, 0];
+    if (this.#pause === 0 && this.#owedMs >= PAUSE_MS_MIN) {
+      const pause = ++this.#pauses;
+      this.#pause = pause;
+      timer(this.#owedMs, () => this.#end(pause));
       this.#owedMs = 0;
     }
     this.#holdOrRelease();
   }
 
-  readonly #endPause = (): void => {
-    this.#isPausing = false;
+  #end(pause: number): void {
+    if (pause !== this.#pause) return;
+    this.#pause = 0;
     this.#holdOrRelease();
     this.update();
-  };
+  }
 
   #holdOrRelease(): void {
     const { clock, mustStop, resume } = this.#deps;
     this.#isStopped = mustStop();
-    if (this.#isPausing || this.#isStopped) this.#heldSinceMs ??= clock.nowMs();
+    if (this.#pause !== 0 || this.#isStopped) this.#heldSinceMs ??= clock.nowMs();
     else if (this.#heldSinceMs !== undefined) {
       this.#heldMs = this.heldMs;
       this.#heldSinceMs = undefined;
