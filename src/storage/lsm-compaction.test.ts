@@ -299,6 +299,32 @@ test("a requested compaction waits while the disk is full, and then continues", 
   await engine.close();
 });
 
+test("a store is read-only while a compaction that writers wait for has no disk space", async () => {
+  const fs = new MemoryFileSystem();
+  const inline = inlineBackground(fs);
+  let hasSpace = false;
+  const background: Background = {
+    run: (job, argument) =>
+      job === COMPACT_JOB && !hasSpace
+        ? Promise.reject(Object.assign(new Error("no space left"), { code: "ENOSPC" }))
+        : inline.run(job, argument),
+    close: async () => {},
+  };
+  const engine = await open(
+    fs,
+    { level0Tables: 2, level0TablesSlow: 2, level0TablesStop: 6, memtableBytes: 1e6 },
+    background,
+  );
+  for (let i = 0; i < 3; i++) await put(engine, 0, 10, `value ${i}`);
+  expect(engine.readOnlyReason).toBeUndefined();
+  await put(engine, 0, 10, "last");
+  await until(() => engine.readOnlyReason !== undefined);
+  expect(engine.readOnlyReason).toContain("no space left");
+  hasSpace = true;
+  await until(() => engine.readOnlyReason === undefined);
+  await engine.close();
+});
+
 test("a flush shares its thread with a compaction", async () => {
   const fs = new MemoryFileSystem();
   let pauses = 0;

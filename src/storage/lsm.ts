@@ -90,6 +90,8 @@ import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
 /** The fraction of the cache that is reserved for single values, even if the blocks could use it. */
 const VALUES_SHARE = 1 / 8;
+/** From this strain on, a store whose compaction has no disk space reports that it is read-only. */
+const STUCK_STRAIN = 0.5;
 
 /** The parts of `Env` that the engine uses. */
 export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
@@ -496,7 +498,10 @@ class LsmEngine implements DurableEngine {
   }
 
   get readOnlyReason(): string | undefined {
-    return this.#health.readOnlyReason;
+    const { shortage } = this.#compactor;
+    // Only a compaction could end the slowdown, so writers would wait in vain.
+    const isStuck = shortage !== undefined && this.strain >= STUCK_STRAIN;
+    return this.#health.readOnlyReason ?? (isStuck ? `tables can't be compacted: ${shortage}` : undefined);
   }
 
   stats(): EngineStats {

@@ -63,6 +63,8 @@ export interface CompactionCounts {
 }
 
 export class Compactor {
+  /** The error of the last attempt, while a compaction waits for disk space. */
+  shortage: string | undefined;
   readonly #host: CompactorHost;
   readonly #limits: CompactionLimits;
   /** Shared with the background thread: 1 tells the running merge to end early. */
@@ -187,7 +189,6 @@ export class Compactor {
     const { health, log, directory } = this.#host;
     // `#running` must be set before this function can end.
     await Promise.resolve();
-    let waits = false;
     try {
       for (;;) {
         const step = this.#next();
@@ -196,15 +197,16 @@ export class Compactor {
           await this.#carryOut(step.plan);
           if (step.request !== undefined) step.request.progress = step.progress;
           health.tablesWritten();
-          if (waits) log.info("compaction continues", { directory });
-          waits = false;
+          if (this.shortage !== undefined) log.info("compaction continues", { directory });
+          this.shortage = undefined;
         } catch (error) {
           if (isStopped(error)) break;
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
           // Logged once per wait: a disk may stay full for days.
-          if (!waits) log.warn("compaction waits for disk space", { directory, error: messageOf(error) });
-          waits = true;
+          if (this.shortage === undefined)
+            log.warn("compaction waits for disk space", { directory, error: messageOf(error) });
+          this.shortage = messageOf(error);
           await health.retryDelay();
         }
         health.wake();
@@ -212,6 +214,7 @@ export class Compactor {
     } catch (error) {
       health.fail(error);
     } finally {
+      this.shortage = undefined;
       this.#running = undefined;
       this.#mergesLevel0Garbage = false;
       this.#readUpTo = undefined;
