@@ -6,6 +6,23 @@ import { systemClock } from "../env/system-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { openLsm } from "./lsm.ts";
 
+test("the estimates of many ranges do not follow their first keys", async () => {
+  const fs = new MemoryFileSystem();
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };
+  const engine = await openLsm(env, "/store");
+  const prefixes = [..."abcdefghijklmnop"];
+  const batch = engine.newBatch();
+  for (const prefix of prefixes) {
+    for (let i = 0; i < 600; i++) batch.put(utf8(`${prefix}:first:${i}`), new Uint8Array(100), 2 ** 50);
+    for (let i = 0; i < 1400; i++) batch.put(utf8(`${prefix}:later:${i}`), new Uint8Array(1000));
+  }
+  engine.writeUnlogged(batch);
+  await engine.flush();
+  const estimates = prefixes.map((prefix) => engine.estimate(utf8(`${prefix}:`), utf8(`${prefix};`)));
+  expect(estimates.reduce((sum, { keys }) => sum + keys, 0)).toBeWithin(20_000, 45_000);
+  await engine.close();
+});
+
 test("an estimate ignores neighbors of another size and deleted ranges, in a memtable and in tables", async () => {
   const fs = new MemoryFileSystem();
   const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };

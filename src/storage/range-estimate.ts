@@ -1,5 +1,6 @@
 /** Estimates how many keys a range has, from the metadata of tables and a few samples. */
 import { compareBytes } from "../lib/bytes.ts";
+import { xxh32 } from "../lib/hash.ts";
 import { compareEntryKey, type Entry, SEQUENCE_MAX } from "./entry.ts";
 import { endsBefore } from "./key-range.ts";
 import type { Table } from "./table/table.ts";
@@ -37,7 +38,8 @@ export function addEntry(sum: RangeEstimate, entry: Entry, weight = 1): void {
 
 /**
  * The part of a table in [gte, lt). The entries outside of the range may be much shorter or longer than those inside. So for a table that
- * extends beyond the range, this reads the first entries of the range, and scales them to its size in the file.
+ * extends beyond the range, this reads some entries of the range, and scales them to its size in the file. They begin at a pseudorandom
+ * place, so that the errors of many ranges cancel out, even if all of them begin with unusual keys.
  */
 export function estimateTable({ meta, reader }: Table, gte: Uint8Array, lt: Uint8Array): RangeEstimate {
   const endsInside = endsBefore(meta, lt);
@@ -45,22 +47,27 @@ export function estimateTable({ meta, reader }: Table, gte: Uint8Array, lt: Uint
     const keys = meta.entries - meta.overwritten - 2 * meta.tombstones;
     return { keys, expiring: meta.expiring, bytes: meta.bytes };
   }
+  const [start, end] = [reader.bytesBefore(gte), reader.bytesBefore(lt)];
+  const share = xxh32(gte, meta.number) / 2 ** 32;
+  const isLong = end - start > 2 * SAMPLE_BYTES_MAX;
+  const inside = isLong ? reader.keyBefore(start + share * (end - start - SAMPLE_BYTES_MAX)) : undefined;
+  const first = inside !== undefined && compareBytes(inside, gte) > 0 ? inside : gte;
   const sample = emptyEstimate();
+  const scaled = (sampleEnd: number, count: number): RangeEstimate => {
+    const sum = emptyEstimate();
+    addEstimate(sum, sample, (end - start) / (sampleEnd - reader.bytesBefore(first) || sample.bytes + count));
+    return sum;
+  };
   const cursor = reader.cursor();
   try {
-    cursor.seek(gte, SEQUENCE_MAX);
+    cursor.seek(first, SEQUENCE_MAX);
     for (let count = 0; cursor.valid && compareEntryKey(cursor.entry, lt) < 0; count++, cursor.next()) {
       const { entry } = cursor;
-      if (count >= SAMPLE_ENTRIES_MAX || sample.bytes >= SAMPLE_BYTES_MAX) {
-        const start = reader.bytesBefore(gte);
-        const sampled = reader.bytesBefore(entry.keyBytes.slice(entry.keyStart, entry.keyEnd)) - start;
-        const scaled = emptyEstimate();
-        addEstimate(scaled, sample, (reader.bytesBefore(lt) - start) / (sampled || sample.bytes + count));
-        return scaled;
-      }
+      if (count >= SAMPLE_ENTRIES_MAX || sample.bytes >= SAMPLE_BYTES_MAX)
+        return scaled(reader.bytesBefore(entry.keyBytes.slice(entry.keyStart, entry.keyEnd)), count);
       addEntry(sample, entry);
     }
-    return sample;
+    return first === gte ? sample : scaled(end, 1);
   } finally {
     cursor.close();
   }

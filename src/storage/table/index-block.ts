@@ -89,6 +89,19 @@ export class IndexBlock {
     return low;
   }
 
+  /** The number of entries whose blocks begin at or before `offset` in the file. */
+  countUpTo(offset: number): number {
+    let count = 0;
+    while (count < this.count && this.pointer(count).offset <= offset) count++;
+    return count;
+  }
+
+  /** A copy of the key of entry `index`. */
+  key(index: number): Uint8Array {
+    const start = this.block.restartKeyAt(index);
+    return this.block.bytes.slice(start, start + this.block.restartKeyLength(index));
+  }
+
   /** The block that entry `index` points to. Asserts that the entry is a pointer. */
   pointer(index: number): BlockPointer {
     const { block } = this;

@@ -105,6 +105,18 @@ export class TableReader {
     return index.pointer(index.lowerBound(key, SEQUENCE_MAX)).offset;
   }
 
+  /** The reverse of `bytesBefore`: a key just before those of the data block at `offset`. `undefined`: it is the first block. */
+  keyBefore(offset: number): Uint8Array | undefined {
+    const { topIndex } = this.#blocks;
+    if (topIndex.count === 0) return undefined;
+    // A partition follows its data blocks.
+    const number = Math.min(topIndex.countUpTo(offset), topIndex.count - 1);
+    const { index } = this.#blocks.partition(number, "normal");
+    const block = index.countUpTo(offset) - 1;
+    if (block > 0) return index.key(block - 1);
+    return number === 0 ? undefined : topIndex.key(number - 1);
+  }
+
   /**
    * The table's range tombstones in any order; borrowed. Read with the first call, then kept. Throws `CORRUPT` or
    * `FileError`.
