@@ -63,6 +63,8 @@ export interface CommandRow {
   readonly variant?: Variant;
   /** For a command with the flag `blocking` that blocks only with certain arguments. */
   readonly mayBlock?: (args: Arguments) => boolean;
+  /** For a command on many elements of one collection: where they begin, and how many arguments each has. See `prefetchElements`. */
+  readonly elements?: (args: Arguments) => readonly [first: number, width: number];
   /** See `Command.isDivisible`. `translate` implies it. */
   readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */

@@ -90,6 +90,31 @@ test.each([
   expect(node.blockingLookups).toBe(0);
 });
 
+const MEMBERS = Array.from({ length: 3000 }, (_, i) => `member${i}${PADDING}`);
+const SOME = MEMBERS.filter((_, i) => i % 50 === 0);
+
+test.each([
+  ["HMGET", ["hash", ...SOME]],
+  ["HSET", ["hash", ...SOME.flatMap((field) => [field, "new"])]],
+  ["HDEL", ["hash", ...SOME]],
+  ["SMISMEMBER", ["set", ...SOME]],
+  ["SADD", ["set", ...SOME.map((member) => `${member}+`)]],
+  ["ZMSCORE", ["sorted", ...SOME]],
+  ["ZADD", ["sorted", "CH", ...SOME.flatMap((member, i) => [`${i * 47}.5`, member])]],
+  ["ZREM", ["sorted", ...SOME]],
+])("the pages of the elements of %s are fetched together", async (name, args) => {
+  const fill = [
+    ["HSET", "hash", ...MEMBERS.flatMap((field) => [field, "v"])],
+    ["SADD", "set", ...MEMBERS],
+    ["ZADD", "sorted", ...MEMBERS.flatMap((member, i) => [`${i}`, member])],
+  ];
+  const { node, client } = await start(1, { pageCacheBytes: 1 }, fill);
+  const reply = await client.call(name, ...args);
+  expect(reply).toStartWith(/GET|MSCORE|ISMEMBER/.test(name) ? "*60" : name === "HSET" ? ":0" : ":60");
+  expect(node.blockingLookups).toBe(0);
+  expect(await client.call("INFO", "stats")).toMatch(/keyspace_hits:[01]\r/);
+});
+
 test("the writes of a key on a binary connection keep their order", async () => {
   const { node, client } = await start();
   const binary = await BinaryClient.connect(node.memory.port);

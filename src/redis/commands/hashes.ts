@@ -27,6 +27,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
   {
     name: "hset",
     arity: -4,
+    elements: () => [2, 2],
     flags: ["write", "denyoom", "fast"],
     keys: UPDATE,
     summary: "Sets fields of a hash, and returns how many are new.",
@@ -36,6 +37,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
   {
     name: "hmset",
     arity: -4,
+    elements: () => [2, 2],
     flags: ["write", "denyoom", "fast"],
     keys: UPDATE,
     summary: "Like HSET, but returns OK.",
@@ -71,6 +73,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
   {
     name: "hmget",
     arity: -3,
+    elements: () => [2, 1],
     flags: ["readonly", "fast"],
     keys: READ,
     summary: "Returns several fields of a hash.",
@@ -84,6 +87,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
   {
     name: "hdel",
     arity: -3,
+    elements: () => [2, 1],
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "delete")],
     summary: "Deletes fields of a hash, and returns how many existed.",

@@ -27,6 +27,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
   {
     name: "sadd",
     arity: -3,
+    elements: () => [2, 1],
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "insert")],
     summary: "Adds members to a set, and returns how many are new.",
@@ -42,6 +43,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
   {
     name: "srem",
     arity: -3,
+    elements: () => [2, 1],
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "delete")],
     summary: "Removes members from a set, and returns how many existed.",
@@ -75,6 +77,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
   {
     name: "smismember",
     arity: -3,
+    elements: () => [2, 1],
     flags: ["readonly", "fast"],
     keys: READ,
     summary: "Returns for each member whether a set has it.",

@@ -47,6 +47,7 @@ import { withDeferredReports, withoutReports } from "./deferred-reports.ts";
 import { commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
+import { prefetchElements } from "./prefetch-elements.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
 import { type Outcome, runSingleStep } from "./single-step.ts";
 import { enterStep, keysOfStep } from "./step-scope.ts";
@@ -203,6 +204,13 @@ export class RedisRunner implements CommandRunner {
           scope.allowMisses(true);
           try {
             this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+            if (scope.misses > 0)
+              prefetchElements(
+                step,
+                this.#node,
+                () => new Execution(withoutReports(this.#node), this.#lua!, this.#writer, input),
+                scope,
+              );
           } finally {
             scope.allowMisses(false);
           }
