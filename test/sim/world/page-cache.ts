@@ -48,7 +48,7 @@ export class PageCache {
       },
       fetch: async (length, position) => {
         const pages = this.#request(file, length, position);
-        const isInside = position + length <= file.size();
+        const isInside = !process.isDead && position + length <= file.size();
         await process.sleep(Math.max(0, ...pages.map(({ arrivesMs }) => arrivesMs - process.nowMs())));
         return isInside && !pages.some(({ hasFailed }) => hasFailed);
       },
