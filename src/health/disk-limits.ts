@@ -22,7 +22,7 @@ export function* checkDiskLimits({ id, storage: { diskLoad } }: NodeStatus): Ite
       blockedShare,
       alwaysBlocks
         ? `This system cannot read without waiting; Linux can, on ext4 or XFS. ${READ_LESS}`
-        : `Look for scans, backups and reads of leaderless keyspaces. ${READ_LESS}`,
+        : `Look for scans, backups, scripts that read much, and reads of leaderless keyspaces. ${READ_LESS}`,
     );
   }
   if (isLimiting(heldShare)) {
