@@ -64,7 +64,7 @@ test("an incarnation that could not be saved is not recorded", () => {
   bootstrap.wasAdmittedBy(n3);
   expect(bootstrap.mayTakePart).toBe(false);
   disk.isFull = false;
-  bootstrap.wasAdmittedBy(n3);
+  bootstrap.maintain();
   expect(bootstrap.mayTakePart).toBe(true);
 });
 

@@ -85,17 +85,21 @@ export class Bootstrap {
   wasAdmittedBy(node: NodeId): void {
     if (this.mayTakePart) return;
     this.#recordedBy.add(node);
-    if (this.missing.length > 0) return;
-    const state = { ...this.#state, isRecordedByAll: true };
-    // After a full disk, the next connection tries again.
-    if (this.#deps.write(state)) this.#state = state;
+    this.#saveIfComplete();
   }
 
-  /** Logs the missing members, once for each set. */
-  logMissing(): void {
+  /** To be called regularly until `mayTakePart`. Repeats a save that a full disk has refused, and logs the missing members once for each set. */
+  maintain(): void {
+    this.#saveIfComplete();
     const { missing } = this;
-    if (missing.join() === this.#loggedMissing) return;
+    if (missing.length === 0 || missing.join() === this.#loggedMissing) return;
     this.#loggedMissing = missing.join();
     this.#deps.log.info("waiting for all initial members before the cluster is bootstrapped", { missing });
+  }
+
+  #saveIfComplete(): void {
+    if (this.mayTakePart || this.missing.length > 0) return;
+    const state = { ...this.#state, isRecordedByAll: true };
+    if (this.#deps.write(state)) this.#state = state;
   }
 }

@@ -48,7 +48,7 @@ function setUp(clusterId: string) {
     env: { clock: new VirtualClock(), random: seededRandom(1) },
     host: { systemReplica, followMembers: note("members") },
     membership,
-    bootstrap: { logMissing: note("missing") },
+    bootstrap: { maintain: note("missing") },
     identityFile: { saveMetadata: note("save") },
     restores: { openGroups: () => {} },
     replicas: { follow: note("replicas"), reports: { take: () => reports } },

@@ -24,7 +24,7 @@ export interface ReconcilerDependencies {
   readonly env: Pick<Env, "clock" | "random">;
   readonly host: Pick<ReplicaHost, "systemReplica" | "followMembers">;
   readonly membership: Membership;
-  readonly bootstrap: Pick<Bootstrap, "logMissing">;
+  readonly bootstrap: Pick<Bootstrap, "maintain">;
   readonly identityFile: Pick<IdentityFile, "saveMetadata">;
   readonly replicas: Pick<Replicas, "follow" | "reports">;
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
@@ -84,7 +84,7 @@ export class Reconciler {
   /** Runs about once a second: repeats what may have failed, and follows changes that are not in the metadata. */
   maintain(): void {
     const { bootstrap, discovery, host, identityFile, keyspaces, membership, placement } = this.#deps;
-    if (!membership.mayTakePart) bootstrap.logMissing();
+    if (!membership.mayTakePart) bootstrap.maintain();
     this.followMetadata();
     identityFile.saveMetadata(membership.savedMetadata);
     discovery.turn();
