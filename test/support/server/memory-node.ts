@@ -27,7 +27,10 @@ export interface MemoryNode {
 
 export interface MemoryNodeOptions
   extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings" | "resetFunctionVariables">>,
-    Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets"> {
+    Pick<
+      NodeOptions,
+      "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets" | "pageCacheBytes"
+    > {
   readonly onFatal?: NodeOptions["onFatal"];
   readonly clock?: Clock;
   readonly transport?: Transport;
