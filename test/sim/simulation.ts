@@ -760,6 +760,7 @@ class Simulation {
       () => isServing() || (this.#clock.nowMs() >= lateMs && this.#isUnfounded),
       10 * ELECTION_TIMEOUT_MS,
       "every shard serves through every node",
+      this.#hasWriteStop,
     );
     if (!isServing()) return false;
     // A node that has just returned may first have to learn the members of its shards.
@@ -767,6 +768,7 @@ class Simulation {
       () => leaderlessServed === served,
       10 * ELECTION_TIMEOUT_MS,
       "every node serves the leaderless keyspaces",
+      this.#hasWriteStop,
     );
     return true;
   }
@@ -837,9 +839,23 @@ class Simulation {
     );
   }
 
-  /** Advances the clock until `condition` holds. Some turns run several events. */
-  async #until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
-    const deadlineMs = this.#clock.nowMs() + limitMs;
+  /** The tiny tables of a cold run each take a sync, so the compactions after several snapshots can stop a majority for many seconds. */
+  readonly #hasWriteStop = (): boolean =>
+    this.#profile.cold !== undefined &&
+    this.healthy.some(({ components }) => components?.engine.pressure === "stop");
+
+  /**
+   * Advances the clock until `condition` holds. Some turns run several events. While `isDelayed` holds, the limit starts again, for
+   * `ANSWERS_MS` at most.
+   */
+  async #until(
+    condition: () => boolean,
+    limitMs: number,
+    what: string,
+    isDelayed?: () => boolean,
+  ): Promise<void> {
+    const startMs = this.#clock.nowMs();
+    let deadlineMs = startMs + limitMs;
     const check = (): void => {
       this.#checks.checkAll();
       for (const machine of this.#machines) {
@@ -849,6 +865,7 @@ class Simulation {
     };
     while (!condition()) {
       this.#throwProblems();
+      if (isDelayed?.()) deadlineMs = Math.min(this.#clock.nowMs(), startMs + ANSWERS_MS) + limitMs;
       if (this.#clock.nowMs() > deadlineMs)
         throw new Error(`timed out after ${limitMs} ms waiting until ${what}`);
       await this.#clock.step(check);
