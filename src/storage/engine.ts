@@ -4,6 +4,7 @@
  * tests compare it with.
  */
 
+import type { Random } from "../lib/prng.ts";
 import type { Attributes } from "./attributes.ts";
 import type { KeyTrace } from "./key-trace.ts";
 import type { RangeEstimate } from "./range-estimate.ts";
@@ -263,6 +264,11 @@ export interface Engine {
   prepareScan(entriesMax: number): boolean;
   /** Estimates the keys in [gte, lt). The first call for a range may read a few blocks of each table that extends beyond it. */
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate;
+  /**
+   * A place in [gte, lt) at which to begin a sample, chosen about evenly among the stored bytes. It need not be a key that exists.
+   * `undefined`: the start of the range.
+   */
+  randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined;
   snapshot(): Snapshot;
   /**
    * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later reads

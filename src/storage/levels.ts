@@ -13,6 +13,7 @@ import { type Attributes, copyAttributes } from "./attributes.ts";
 import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
 import type { Cursor } from "./iterator/cursor.ts";
 import { LevelCursor } from "./iterator/level-cursor.ts";
+import type { KeyLottery } from "./key-lottery.ts";
 import { endsBefore, type KeyRange, overlap } from "./key-range.ts";
 import { type KeyTraceStep, settles, verdictOf } from "./key-trace.ts";
 import type { TableMeta } from "./manifest/manifest.ts";
@@ -204,6 +205,22 @@ export class Levels {
       }
       const first = run.tableOf(gte);
       if (first !== undefined && newestCovering(first, gte, SEQUENCE_MAX) !== 0) return;
+    }
+  }
+
+  /** The tables' part of `Engine.randomKey`. */
+  offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
+    for (const run of this.#version.runs) {
+      for (const table of run.tables.slice(run.firstNotBelow(gte))) {
+        const { meta } = table;
+        if (compareBytes(meta.smallestKey, lt) >= 0) break;
+        const start = compareBytes(gte, meta.smallestKey) <= 0 ? 0 : table.reader.bytesBefore(gte);
+        const bytes = (endsBefore(meta, lt) ? meta.bytes : table.reader.bytesBefore(lt)) - start;
+        lottery.offer(
+          bytes,
+          () => table.reader.keyBefore(start + lottery.random.float() * bytes) ?? meta.smallestKey,
+        );
+      }
     }
   }
 

@@ -26,6 +26,7 @@ import { type Attributes, expiresByItself, readAttributes } from "../attributes.
 import { readU32, readU64 } from "../encoding.ts";
 import { compareEntryKey, Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
+import type { KeyLottery } from "../key-lottery.ts";
 import { addEntry, type RangeEstimate } from "../range-estimate.ts";
 import { FragmentedTombstones, mergeTombstones } from "../range-tombstones/fragmented-tombstones.ts";
 import { OPERATION_DELETE, OPERATION_DELETE_RANGE, OPERATION_HEADER_BYTES } from "../write-batch.ts";
@@ -53,6 +54,7 @@ const NO_SETS: readonly FragmentedTombstones[] = [];
 /** After this many newer versions of a key, a search uses the skip list instead of the chain of versions. */
 const VERSIONS_WALKED = 16;
 const ESTIMATE_SAMPLES_MAX = 1024;
+const OFFERED_SAMPLES_MAX = 256;
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /** A sealed memtable in a form that another thread can receive. */
@@ -305,6 +307,19 @@ export class Memtable {
       this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
       const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
       if (isInside && entry.sequence >= coveringSequence) addEntry(sum, entry, weight);
+    }
+  }
+
+  /** The memtable's part of `Engine.randomKey`. */
+  offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
+    const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
+    const entry = new Entry();
+    for (let i = 0; i < samples; i++) {
+      this.#data.read(entry, (1 + lottery.random.below(this.#count)) * NODE_INTS);
+      if (entry.tombstone || compareEntryKey(entry, gte) < 0 || compareEntryKey(entry, lt) >= 0) continue;
+      const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = entry;
+      const bytes = keyEnd - keyStart + valueEnd - valueStart;
+      lottery.offer((bytes * this.#count) / samples, () => keyBytes.slice(keyStart, keyEnd));
     }
   }
 

@@ -2,7 +2,9 @@
  * The engine as a sorted array that is copied on every write. It is the oracle of the engine's tests, and replaces
  * the engine in tests of other parts.
  */
+
 import { compareBytes } from "../../../src/lib/bytes.ts";
+import type { Random } from "../../../src/lib/prng.ts";
 import type {
   Engine,
   EngineIterator,
@@ -136,6 +138,11 @@ export class MemoryEngine implements Engine {
       expiring: inside.filter(({ expiresAt }) => expiresAt !== 0).length,
       bytes: inside.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
     };
+  }
+
+  randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined {
+    const [first, end] = [lowerBound(this.#entries, gte), lowerBound(this.#entries, lt)];
+    return first === end ? undefined : this.#entries[first + random.below(end - first)]!.key;
   }
 
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {
