@@ -58,6 +58,8 @@ export const ERRORS = {
    * request neither retries it nor doubts the leader. Clients get UNAVAILABLE instead: see `errorForClients`.
    */
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
+  /** The write could add data to a keyspace that is at its size limit. */
+  KEYSPACE_FULL: { code: 32, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

@@ -97,6 +97,8 @@ export const LEVELS = [
       "keyCounters",
       /** A query may say that it is a repetition. */
       "repeatedQueries",
+      /** Keyspaces may have a size limit, and the state of a group holds their counters. */
+      "sizeLimits",
     ],
   },
 ] as const satisfies readonly {

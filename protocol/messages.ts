@@ -54,6 +54,7 @@ export type {
   CreateKeyspace,
   DropKeyspace,
   KeyspaceRequest,
+  LimitKeyspace,
   ListKeyspaces,
   RepairRequest,
 } from "./client/keyspace-requests.ts";

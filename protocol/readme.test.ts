@@ -192,6 +192,13 @@ const requests: Record<string, ClientRequest> = {
     keyspace: keyspaceId(3),
     quorum: { level: "all", context: undefined },
   },
+  "limitKeyspace: the default keyspace evicts above 1 GiB": {
+    kind: "limitKeyspace",
+    id: undefined,
+    bytes: 2 ** 30,
+    whenFull: "evict",
+    forwarded: false,
+  },
   "changeKeyspace 3: reads ask one replica": {
     kind: "changeKeyspace",
     id: keyspaceId(3),

@@ -142,6 +142,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'flotilla_keyspace_usage_ratio{job="flotilla", instance="a", keyspace="2", when_full="refuse"}'
+        values: 0.85+0x29 0.95+0x70
+      - series: 'flotilla_keyspace_usage_ratio{job="flotilla", instance="a", keyspace="1", when_full="evict"}'
+        values: 1+0x100
+    alert_rule_test:
+      - { alertname: FlotillaKeyspaceNearlyFull, eval_time: 29m, exp_alerts: [] }
+      - alertname: FlotillaKeyspaceNearlyFull
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, keyspace: "2" }
+            exp_annotations:
+              summary: The keyspace 2 has used more than 90% of its size limit.
+              runbook: docs/monitoring.md#flotillakeyspacenearlyfull
+
+  - interval: 1m
+    input_series:
       - series: 'flotilla_lock_age_seconds{job="flotilla", instance="a"}'
         values: 0.002+0x29 30+60x70
     alert_rule_test:

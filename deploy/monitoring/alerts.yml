@@ -92,6 +92,15 @@ groups:
           summary: "{{ $labels.instance }} has less than 10% of its disk free."
           runbook: docs/monitoring.md#flotilladiskspacelow
 
+      - alert: FlotillaKeyspaceNearlyFull
+        expr: max by (job, keyspace) (flotilla_keyspace_usage_ratio{when_full="refuse"}) > 0.9 or sum by (job, keyspace) (increase(flotilla_keyspace_refused_writes_total[5m])) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The keyspace {{ $labels.keyspace }} has used more than 90% of its size limit."
+          runbook: docs/monitoring.md#flotillakeyspacenearlyfull
+
       - alert: FlotillaReadOnly
         expr: flotilla_read_only == 1
         for: 1m

@@ -1,12 +1,12 @@
 /** Requests that administer keyspaces. */
 
 import { isKeyspaceName } from "../ids.ts";
-import { BOOL, CONSISTENCY, KEYSPACE, orNil, QUORUM_LEVEL, SHARD, UINT } from "./body-items.ts";
+import { BOOL, CONSISTENCY, choice, KEYSPACE, orNil, QUORUM_LEVEL, SHARD, UINT } from "./body-items.ts";
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
-import { CONFLICTS, KEYSPACE_MODES, type KeyspaceMode, type QuorumSettings } from "./keyspaces.ts";
+import { CONFLICTS, KEYSPACE_MODES, type KeyspaceMode, type QuorumSettings, WHEN_FULL } from "./keyspaces.ts";
 import { decodeQuorumLevel, encodeQuorumLevel } from "./request-fields.ts";
 
-export type KeyspaceRequest = CreateKeyspace | ChangeKeyspace | DropKeyspace | ListKeyspaces;
+export type KeyspaceRequest = CreateKeyspace | ChangeKeyspace | LimitKeyspace | DropKeyspace | ListKeyspaces;
 
 /** The answer is the keyspace's id. */
 export interface CreateKeyspace {
@@ -91,6 +91,23 @@ const changeKeyspace = adminRequest({
   describe: ({ id }) => `change of keyspace ${id}`,
 });
 
+/** Sets the size limit of a keyspace, or removes it with 0 bytes. Without `id`, it is the default keyspace. The answer is `true`. */
+export interface LimitKeyspace extends RequestOf<typeof limitKeyspace> {}
+const limitKeyspace = adminRequest({
+  type: 55,
+  changesCluster: () => true,
+  feature: "sizeLimits",
+  target: "keyspaces",
+  needsShards: true,
+  body: arrayBody("limitKeyspace", {
+    id: orNil(KEYSPACE),
+    bytes: UINT,
+    whenFull: choice("the policy", WHEN_FULL),
+    forwarded: BOOL,
+  }),
+  describe: ({ id }) => `size limit of keyspace ${id ?? 0}`,
+});
+
 /** Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are deleted later. */
 export interface DropKeyspace extends RequestOf<typeof dropKeyspace> {}
 const dropKeyspace = adminRequest({
@@ -129,4 +146,11 @@ const repair = adminRequest({
   describe: ({ shard }) => `repair of shard ${shard}`,
 });
 
-export const KEYSPACE_REQUESTS = { createKeyspace, changeKeyspace, dropKeyspace, listKeyspaces, repair };
+export const KEYSPACE_REQUESTS = {
+  createKeyspace,
+  changeKeyspace,
+  limitKeyspace,
+  dropKeyspace,
+  listKeyspaces,
+  repair,
+};

@@ -40,6 +40,22 @@ const quorumSettings = {
 };
 export const quorumSettingsSchema = record<QuorumSettings>(quorumSettings);
 
+/** The order is part of the wire format. */
+export const WHEN_FULL = ["refuse", "evict", "evict-expiring"] as const;
+
+export const NO_LEADERLESS_LIMIT =
+  "a leaderless keyspace cannot have a size limit: its replicas may differ, and no leader could count or evict its keys";
+
+/** The size limit of a keyspace of the mode `raft`. */
+export interface SizeLimit extends RecordOf<typeof sizeLimit> {}
+const sizeLimit = {
+  /** The most bytes of keys and values. Replicas and disk space do not count. */
+  bytes: whole(1, Number.MAX_SAFE_INTEGER),
+  /** `refuse` writes that could add data, `evict` the keys that were used least recently, or evict only keys with an expiry time. */
+  whenFull: oneOf(...WHEN_FULL),
+};
+export const sizeLimitSchema = record<SizeLimit>(sizeLimit);
+
 /** A created keyspace. `default` always exists, and is in no list. */
 export interface Keyspace extends RecordOf<typeof keyspace> {}
 const keyspace = {
@@ -50,5 +66,6 @@ const keyspace = {
   quorum: optional<QuorumSettings | undefined>(quorumSettingsSchema),
   /** All its keys lie in one shard, the one of `slotOfKeyspace`, so that a command can change any of them together. */
   colocated: optional<boolean | undefined>(boolean),
+  limit: optional<SizeLimit | undefined>(sizeLimitSchema),
 };
 export const keyspacesSchema = list(record<Keyspace>(keyspace));

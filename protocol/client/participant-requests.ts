@@ -68,6 +68,8 @@ export const FOUND = unionOf("the result", {
     more: BOOL,
   },
   head: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
+  /** Precedes the result for a key of a keyspace with a size limit: how many bytes a batch may add in its group. 0: it is full. */
+  room: { bytes: UINT },
 });
 
 /**

@@ -2,10 +2,10 @@
 
 import { errorResponse } from "../errors.ts";
 import type { ShardId } from "../ids.ts";
-import { boolean, keyspaceIdSchema, list, type RecordOf, record, whole } from "../schema.ts";
+import { boolean, keyspaceIdSchema, list, optional, type RecordOf, record, whole } from "../schema.ts";
 import type { InKeyspace, SessionStamp } from "./data-messages.ts";
 import { librariesSchema } from "./function-libraries.ts";
-import { keyspacesSchema } from "./keyspaces.ts";
+import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
 
 export const RESTORE_CHANGES = ["check", "begin", "addKeyspaces", "finish", "abandon"] as const;
 export const RESTORE_STEPS = ["check", "begin", "add", "replay", "readPages", "merge"] as const;
@@ -30,6 +30,8 @@ const restoreCatalog = {
   nextKeyspace: keyspaceIdSchema,
   /** Sorted by id. */
   keyspaces: keyspacesSchema,
+  /** The size limit of the default keyspace. */
+  defaultLimit: optional<SizeLimit | undefined>(sizeLimitSchema),
   /** As the cluster metadata stores them. The system group's leader validates them. */
   users: list((user) => user),
   libraries: librariesSchema,

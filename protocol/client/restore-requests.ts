@@ -29,6 +29,8 @@ export const CHANGE_RESTORE = {
   changesCluster: ({ action }) => action !== "check",
   needsShards: true,
   feature: "restore",
+  featureFor: ({ catalog }) =>
+    catalog?.defaultLimit || catalog?.keyspaces.some(({ limit }) => limit) ? "sizeLimits" : undefined,
   byteFields: {},
   encode(writer, { action, token, catalog, forwarded }) {
     writer.arrayHeader(4);

@@ -19,6 +19,7 @@ import {
   whole,
 } from "../schema.ts";
 import type { ShardRange } from "../shard-range.ts";
+import { nodeKeyspacesSchema } from "./keyspace-usage.ts";
 import { NODE_STANDINGS } from "./topology.ts";
 
 const shardBound: Schema<ShardId> = (value, path) => shardId(whole(0, SHARDS_MAX)(value, path));
@@ -268,6 +269,10 @@ const nodeStatus = {
   transactions: optional(record<TransactionStatus>(transactionStatus)),
   /** Missing from nodes of earlier versions. */
   clock: optional(record<ClockStatus>(clockStatus)),
+  /** Missing before 0.5.0. */
+  keyspaces: optional(nodeKeyspacesSchema),
+  /** Whether a client has set `maxmemory` on the node. */
+  ignoresMaxmemory: optional(boolean),
   /** All bounded queues, with their limits. */
   queues: list(record<QueueStatus>(queueStatus)),
 };

@@ -106,11 +106,13 @@ describe("replies and exit codes", () => {
     expect(await run("put", "a", "1", "--keyspace", "orders")).toMatchObject({ code: 0 });
     expect(await run("get", "a")).toMatchObject({ code: 1 });
     expect(await run("--keyspace", "orders", "get", "a")).toMatchObject({ code: 0, out: '"1"\n' });
-    expect(await run("keyspace", "list")).toMatchObject({ out: "default 0 raft\norders 1 raft\n" });
+    expect(await run("keyspace", "list")).toMatchObject({
+      out: "default 0 raft - - - - - -\norders - raft - - - - - -\n",
+    });
     const shown = await run("keyspace", "show", "orders", "--json");
     expect(JSON.parse(shown.out)).toEqual({ id: 1, name: "orders", mode: "raft" });
     expect(await run("keyspace", "show", "orders", "--count")).toMatchObject({
-      out: "orders (number 1, raft)\n1 key\n",
+      out: "orders (raft)\n1 key\n",
     });
     const counted = await run("keyspace", "show", "default", "--count", "--json");
     expect(JSON.parse(counted.out)).toMatchObject({ id: 0, keys: 0 });

@@ -84,7 +84,7 @@ test("reports a wrong line, and continues", async () => {
 test("use switches to another keyspace, also for later connections, and the prompt shows it", async () => {
   const { say, repl } = session();
   expect((await say("put a 1")).said).toBe("OK");
-  expect((await say("keyspace create orders")).said).toBe("created orders (number 1, raft)");
+  expect((await say("keyspace create orders")).said).toBe("created orders (raft)");
   expect(await say("use orders")).toEqual({ result: "done", said: "keyspace orders" });
   expect(repl.prompt).toBe("127.0.0.1:7001/orders> ");
   expect((await say("get a")).said).toBe("(nil)");

@@ -16,6 +16,8 @@
  * One node sends the topology again whenever it changes. Redirects correct it where that node is behind.
  */
 
+export type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
+export type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 export type { OperationResult, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../protocol/messages.ts";
 export type { BytesReply } from "../../protocol/resp/resp-reply.ts";

@@ -1,4 +1,7 @@
+import type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
+import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
+import { isDefaultKeyspace } from "../../protocol/databases.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE, groupId, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
@@ -53,7 +56,15 @@ import { type TextReply, textReplyOf } from "./commands/text-reply.ts";
 import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
 import { type KeyRunner, KeyspaceRunner, refuseLevel } from "./keyspace-runner.ts";
-import { changeKeyspace, createKeyspace, dropKeyspace, findKeyspace, listKeyspaces } from "./keyspaces.ts";
+import { currentUsage } from "./keyspace-usage.ts";
+import {
+  changeKeyspace,
+  createKeyspace,
+  dropKeyspace,
+  findKeyspace,
+  limitKeyspace,
+  listKeyspaces,
+} from "./keyspaces.ts";
 import { type Lock, type LockOptions, LockRequest, type TryLockOptions } from "./locks/lock.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
 import type {
@@ -181,7 +192,7 @@ export class Client {
    * on its keys fail with NO_KEYSPACE, even if a new keyspace has the same name.
    */
   async keyspace(name: string): Promise<Client> {
-    if (name === DEFAULT_KEYSPACE) return new Client(this.#runner, this.#commands, this.#feeds);
+    if (isDefaultKeyspace(name)) return new Client(this.#runner, this.#commands, this.#feeds);
     return new Client(this.#runner, this.#commands, this.#feeds, await findKeyspace(this.#runner, name));
   }
 
@@ -218,6 +229,25 @@ export class Client {
    */
   changeKeyspace(name: string, levels: Pick<KeyspaceOptions, "read" | "write"> = {}): Promise<Keyspace> {
     return changeKeyspace(this.#runner, name, levels);
+  }
+
+  /**
+   * Sets the size limit of a keyspace of the mode `raft`, or removes it with `null`. An evicting limit below the present size deletes keys at
+   * once. The name may be that of a Redis database, 0 to 15, even before its first use.
+   */
+  limitKeyspace(
+    name: string,
+    limit: { readonly bytes: number; readonly whenFull?: SizeLimit["whenFull"] } | null,
+  ): Promise<void> {
+    return limitKeyspace(this.#runner, name, limit?.bytes ?? 0, limit?.whenFull ?? "refuse");
+  }
+
+  /** The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. It is empty while all nodes are older than 0.5.0. */
+  keyspaceUsage(): Promise<readonly KeyspaceUsage[]> {
+    return currentUsage(
+      () => this.status(),
+      (ms) => new Promise((resolve) => void this.#runner.timer(ms, resolve)),
+    );
   }
 
   /** Deletes a keyspace with all of its keys. Resolves when that is committed; the nodes free the space later. */

@@ -1,7 +1,9 @@
 /** Requests about keyspaces. */
+import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
+import { isDatabase, isDefaultKeyspace } from "../../protocol/databases.ts";
 import { isKeyspaceName, keyspaceId } from "../../protocol/ids.ts";
 import type { Consistency, Keyspace, QuorumSettings } from "../../protocol/messages.ts";
-import { INTEGER, KEYSPACES } from "./answers.ts";
+import { BOOLEAN, INTEGER, KEYSPACES } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
 import type { RequestRunner } from "./request-runner.ts";
 
@@ -62,6 +64,21 @@ export async function createKeyspace(
 export async function dropKeyspace(runner: RequestRunner, name: string): Promise<void> {
   const { id } = await lookUp(runner, name, "linearizable");
   await runner.run({ kind: "dropKeyspace", id, forwarded: false }, INTEGER, "any");
+}
+
+export async function limitKeyspace(
+  runner: RequestRunner,
+  name: string,
+  bytes: number,
+  whenFull: SizeLimit["whenFull"],
+): Promise<void> {
+  // As with the first SELECT of a database. Another client may create it at the same time.
+  if (isDatabase(name) && !(await listKeyspaces(runner)).some((keyspace) => keyspace.name === name))
+    await createKeyspace(runner, name, { mode: "raft", colocated: true }).catch(() =>
+      lookUp(runner, name, "linearizable"),
+    );
+  const id = isDefaultKeyspace(name) ? undefined : (await lookUp(runner, name, "linearizable")).id;
+  await runner.run({ kind: "limitKeyspace", id, bytes, whenFull, forwarded: false }, BOOLEAN, "any");
 }
 
 export async function changeKeyspace(

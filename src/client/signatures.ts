@@ -1,4 +1,5 @@
 /** The parameters of each method of `Client`, in order. The type checker demands a row for each method that sends requests. */
+import { WHEN_FULL } from "../../protocol/client/keyspaces.ts";
 import { REPLICAS_MAX, SHARDS_MAX, SNAPSHOT_LEASE_MS_MAX } from "../../protocol/limits.ts";
 import {
   ArgumentError,
@@ -57,6 +58,13 @@ const LOCK_TTL_MS_MAX = 24 * 60 * 60 * 1000;
 const shard = integer(0, SHARDS_MAX - 1);
 const expiry = { ttlMs: integer(1), expiresAtMs: integer(0), keepTtl: flag };
 const quorumWrite = { consistency: quorumLevel, context: bytes };
+const limitFields = onlyOptionsOf({ bytes: (value) => value, whenFull: oneOf(...WHEN_FULL) });
+/** Only `null` removes a limit. */
+const sizeLimit: Parser = (value, name, method) => {
+  if (value === null) return null;
+  integer(1)(record(value, name, method).bytes, `${name}.bytes`, method);
+  return limitFields(value, name, method);
+};
 const levels = { read: quorumLevel, write: quorumLevel };
 
 const read = { key, options: ignoringIndex(optionsOf<ReadOptions>({ consistency }, SYNONYMS)) };
@@ -163,6 +171,11 @@ export const SIGNATURES = {
   },
   listKeyspaces: {},
   changeKeyspace: { name: identifier, levels: optionsOf(levels) },
+  limitKeyspace: {
+    name: identifier,
+    limit: sizeLimit,
+  },
+  keyspaceUsage: {},
   dropKeyspace: { name: identifier },
 
   setUser: { name: identifier, rules: listOf(text) },

@@ -64,6 +64,7 @@ const FINAL_REFUSALS: ReadonlySet<ErrorName> = new Set<ErrorName>(["REMOVED", "W
 const REFUSED_DURING_RESTORE: ReadonlySet<AdministrationRequest["kind"]> = new Set([
   "createKeyspace",
   "changeKeyspace",
+  "limitKeyspace",
   "dropKeyspace",
   "splitGroup",
 ]);

@@ -2,6 +2,8 @@
  * The keyspaces as this node knows them. The system group decides which keyspaces exist (`shard/state/keyspaces.ts`), and every node
  * hears of it with a delay.
  */
+
+import { NO_LEADERLESS_LIMIT } from "../../protocol/client/keyspaces.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { GroupId, KeyspaceId } from "../../protocol/ids.ts";
 import type {
@@ -10,10 +12,12 @@ import type {
   CreateKeyspace,
   DropKeyspace,
   ErrorResponse,
+  LimitKeyspace,
   ListKeyspaces,
   QuorumSettings,
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
+import type { SizeLimits } from "../shard/limits/group-limits.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
@@ -27,6 +31,8 @@ const SUPERSEDED = errorResponse(
   "TIMEOUT",
   "a concurrent change or a new leader superseded this change; try again",
 );
+
+const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
@@ -46,6 +52,7 @@ export class Keyspaces {
   #quorum: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
   /** The slots of the colocated ones. */
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
+  #limits: SizeLimits = new Map();
 
   constructor(deps: KeyspacesDependencies) {
     this.#deps = deps;
@@ -53,6 +60,11 @@ export class Keyspaces {
 
   get metadata(): KeyspaceMetadata {
     return this.#metadata;
+  }
+
+  /** A change of a limit replaces the map. */
+  get limits(): SizeLimits {
+    return this.#limits;
   }
 
   has(id: KeyspaceId): boolean {
@@ -76,6 +88,11 @@ export class Keyspaces {
     this.#slots = new Map(
       metadata.live.flatMap(({ id, colocated }) => (colocated ? [[id, slotOfKeyspace(id)] as const] : [])),
     );
+    const all = [{ id: undefined, limit: metadata.defaultLimit }, ...metadata.live];
+    const limits = new Map(
+      all.flatMap(({ id, limit }) => (limit === undefined ? [] : [[id, limit] as const])),
+    );
+    if (!Bun.deepEquals(limits, this.#limits)) this.#limits = limits;
     if (before.size + this.#quorum.size > 0) {
       this.#deps.onQuorumChange(new Set(this.#quorum.keys()), metadata.next);
     }
@@ -114,12 +131,14 @@ export class Keyspaces {
 export function keyspaceHandlers(keyspaces: Keyspaces): {
   readonly createKeyspace: SystemRequestHandler<CreateKeyspace>;
   readonly changeKeyspace: SystemRequestHandler<ChangeKeyspace>;
+  readonly limitKeyspace: SystemRequestHandler<LimitKeyspace>;
   readonly dropKeyspace: SystemRequestHandler<DropKeyspace>;
   readonly listKeyspaces: SystemRequestHandler<ListKeyspaces>;
 } {
   return {
     createKeyspace: { decide: (request) => create(keyspaces, request) },
     changeKeyspace: { decide: (request) => change(keyspaces, request) },
+    limitKeyspace: { decide: (request) => setLimit(keyspaces, request) },
     dropKeyspace: { decide: (request) => drop(keyspaces, request) },
     listKeyspaces: {
       answerLocally: ({ consistency }) => (consistency === "stale" ? list(keyspaces) : undefined),
@@ -179,6 +198,19 @@ function change(keyspaces: Keyspaces, { id, read, write }: ChangeKeyspace): Clie
       fault: () => SUPERSEDED,
     }
   );
+}
+
+function setLimit(keyspaces: Keyspaces, { id, bytes, whenFull }: LimitKeyspace): ClientResponse | Proposal {
+  const fault = (): ErrorResponse | undefined => (id === undefined ? undefined : keyspaces.refusal(id));
+  if (id !== undefined && keyspaces.quorumSettings(id) !== undefined) return LEADERLESS_LIMIT;
+  const command = {
+    kind: "limitKeyspace",
+    ...(id && { id }),
+    ...(bytes > 0 && { limit: { bytes, whenFull } }),
+  } as const;
+  const answer = (): ClientResponse | undefined =>
+    Bun.deepEquals(keyspaces.limits.get(id), command.limit) ? { kind: "boolean", value: true } : undefined;
+  return fault() ?? answer() ?? { kind: "proposal", command, answer, fault: () => fault() ?? SUPERSEDED };
 }
 
 function drop(keyspaces: Keyspaces, { id }: DropKeyspace): ClientResponse | Proposal {

@@ -1,7 +1,7 @@
 import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { Features } from "../../protocol/features.ts";
-import type { GroupId, ShardId } from "../../protocol/ids.ts";
+import type { GroupId, KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
@@ -30,6 +30,8 @@ export interface CoordinatorDependencies {
     readonly waitMs: number;
   };
   readonly waitingRequestsMax: number;
+  /** Counts a step that a full keyspace has refused. */
+  readonly refused: (keyspace: KeyspaceId | undefined) => void;
   /** The node must stop. */
   readonly fail: (error: Error) => void;
 }

@@ -83,6 +83,8 @@ export class FetchedKeys implements StoredKeys {
   /** Once it is set, a miss aborts its step with this message. */
   exhausted: string | undefined;
   bytes = 0;
+  /** By keyspace with a size limit: the least room among the groups from which the batch has fetched a key. */
+  readonly #roomBytes = new Map<KeyspaceId | undefined, number>();
   /** The time of the batch, for scans. */
   #nowMs = 0;
   #timeChanges = 0;
@@ -120,6 +122,15 @@ export class FetchedKeys implements StoredKeys {
     return false;
   }
 
+  /** How many bytes the batch may add to a keyspace. 0: it is full. */
+  roomIn(keyspace: KeyspaceId | undefined): number {
+    return this.#roomBytes.get(keyspace) ?? Number.POSITIVE_INFINITY;
+  }
+
+  noteRoom(keyspace: KeyspaceId | undefined, bytes: number): void {
+    this.#roomBytes.set(keyspace, Math.min(bytes, this.roomIn(keyspace)));
+  }
+
   has(need: Need): boolean {
     switch (need.kind) {
       case "head":
@@ -142,7 +153,7 @@ export class FetchedKeys implements StoredKeys {
     if (hasFailed || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {
       const fetched = this.#keys.get(need);
-      return fetched !== undefined && fetched.entry === undefined;
+      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) > 0;
     });
   }
 

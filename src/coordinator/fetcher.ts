@@ -120,7 +120,9 @@ export class Fetcher {
     return needs.filter((need) => {
       work.charge();
       if (response.remaining === 0 || response.takeNil()) return true;
-      this.#keys.add(need, FOUND.decode(response));
+      const found = FOUND.decode(response);
+      if (found.kind === "room") this.#keys.noteRoom(need.keyspace, found.bytes);
+      this.#keys.add(need, found.kind === "room" ? FOUND.decode(response) : found);
       return false;
     });
   }

@@ -8,7 +8,7 @@ import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts"
 import { widthOf } from "../../protocol/shard-range.ts";
 import type { Trial } from "../data/command-runner.ts";
 import { transactionTooLarge } from "../data/errors.ts";
-import { executeWrite } from "../data/requests.ts";
+import { executeWrite, mayAddData } from "../data/requests.ts";
 import { copiedValue } from "../data/responses.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { failureResponse } from "../net/request-failure.ts";
@@ -157,7 +157,7 @@ export class Runs {
     const trial = {
       random: seededRandom(seed),
       wallMs: () => clock.read(),
-      reports: [],
+      reports: [] as (() => void)[],
       waits: [],
       isInDoubt: () =>
         this.isProvisional ||
@@ -170,6 +170,9 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
+    const roomBytes = this.#keys.roomIn(request.keyspace);
+    if (roomBytes > 0) transaction.roomBytes = roomBytes;
+    else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;
     let bytes = 0;
     try {
@@ -188,7 +191,11 @@ export class Runs {
     if (response === undefined) return false;
     for (const { kind, shard, keyspace } of transaction.mutations())
       if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
-    const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
+    const share = Math.max(
+      bytes / FULL_LOGGED_BYTES,
+      transaction.editedBytes / FULL_EDITED_BYTES,
+      transaction.addedBytes / transaction.roomBytes,
+    );
     this.list.push({
       pending,
       response,
@@ -247,6 +254,7 @@ export class Runs {
       const reply = host.budget.run(runner, request, transaction, trial);
       return reply instanceof Uint8Array ? copiedValue(reply) : reply;
     }
+    if (mayAddData(request)) transaction.expectRoom();
     const response = host.budget.work.measure(() => executeWrite(transaction, request));
     transaction.reserve(0);
     trial.stepEnded(false);

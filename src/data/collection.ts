@@ -64,6 +64,7 @@ export class Collection {
     const decoded = transaction.findKept(key) ?? decode(transaction, key);
     if (decoded === undefined) return undefined;
     if (decoded.header.type !== type) throw wrongType();
+    transaction.touch(key);
     return new Collection(transaction, key, decoded);
   }
 

@@ -34,6 +34,13 @@ export function wrongType(): DataError {
   );
 }
 
+export function keyspaceFull(): TransactionAborted {
+  return new TransactionAborted(
+    "KEYSPACE_FULL",
+    "the keyspace is at its size limit, so nothing was changed; delete keys, or raise the limit with flotilla keyspace change",
+  );
+}
+
 export function transactionTooLarge(bytesMax: number): TransactionAborted {
   return new TransactionAborted(
     "TOO_LARGE",

@@ -17,6 +17,8 @@ export interface KeyEvent {
 /** All keys of the keyspace in the shard were deleted. */
 export const FLUSH_EVENT = "flushdb";
 
+export const EVICTED = "evicted";
+
 /** The consumer of keyspace events. */
 export interface KeyObserver {
   /** Whether a client of any node needs events. */
@@ -24,6 +26,7 @@ export interface KeyObserver {
   /** The event `new` costs a read for each write. */
   readonly wantsNewKeys: boolean;
   expiredKeys: number;
+  evictedKeys: number;
   /** A replica of `shards` has advanced from one revision to another, with these events. */
   applied(shards: ShardRange, from: number, to: number, events: readonly KeyEvent[]): void;
   /** Reports an event that no log holds. The key is borrowed. */

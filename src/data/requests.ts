@@ -5,6 +5,7 @@
  * those requests on a string must not change.
  */
 
+import { isLockKey } from "../../protocol/lock-keys.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type {
   Call,
@@ -53,6 +54,16 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
     default:
       return unreachable(request, "a write");
   }
+}
+
+/** Whether a write could add data, other than that of a lock. */
+export function mayAddData(request: DataWrite): boolean {
+  if (request.kind === "batch") return true;
+  if (request.kind === "transaction")
+    return [...request.success, ...request.failure].some(
+      ({ kind, key }) => kind === "put" && !isLockKey(key),
+    );
+  return request.kind === "increment" || ("value" in request && request.value !== undefined);
 }
 
 /** The response is borrowed until the transaction is used again. `ageMs`: how stale the transaction's data may be. */

@@ -20,6 +20,7 @@ const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits
 export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEntry | undefined {
   const entry = transaction.get(key);
   if (entry?.isCollection) throw wrongType();
+  if (entry !== undefined) transaction.touch(key);
   return entry;
 }
 

@@ -38,6 +38,8 @@ export interface Transaction extends PageStore {
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
   get(key: Uint8Array): KeyEntry | undefined;
+  /** Records that a client uses the value of a key, so that the key is evicted later than others. */
+  touch(key: Uint8Array): void;
   /** Reads one page of a shard's keys in byte order. The page may be shorter than the limit. The caller owns it. */
   scan(shard: ShardId, range: KeyRange): ScanPage;
 
@@ -58,6 +60,9 @@ export interface Transaction extends PageStore {
   clear(shard: ShardId): void;
   /** Reports a further event for a key that the transaction has written. */
   notify(key: Uint8Array, event: string): void;
+
+  /** To be called before a command that could add data. Throws `TransactionAborted` (KEYSPACE_FULL) if the keyspace is at its size limit. */
+  expectRoom(): void;
 
   /** The import mark of a shard (`src/shard/state/import-mark.ts`), borrowed like an entry. Only in a read-write transaction. */
   importMark(shard: ShardId): Uint8Array | undefined;

@@ -8,6 +8,7 @@ import { checkDiskLimits } from "./disk-limits.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
+import { checkKeyspaces } from "./keyspace-sizes.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
@@ -26,6 +27,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
   disks: checkDisks,
+  keyspaces: checkKeyspaces,
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),

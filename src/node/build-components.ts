@@ -18,6 +18,7 @@ import { Reconciler } from "../cluster/placement/reconciler.ts";
 import { Replicas } from "../cluster/replicas/replicas.ts";
 import { Restores } from "../cluster/restores.ts";
 import { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
+import { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
@@ -33,6 +34,7 @@ import {
 import { ChangeFeed } from "../shard/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../shard/feed/feed-sizes.ts";
 import { leaderAgeMs } from "../shard/feed/leader-age.ts";
+import { SETTINGS_AGE_MS_MAX } from "../shard/limits/group-limits.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { PauseDetector } from "../shard/read/pause-detector.ts";
 import { ReplicaHost } from "../shard/replica-host.ts";
@@ -198,6 +200,13 @@ export async function buildComponents(
     keyEvents: services.server.keyEvents,
     feed,
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
+    limits: {
+      limits: () => keyspaces.limits,
+      areCurrent: () => host.systemReplica.dataAgeMs(env.clock.nowMs()) < SETTINGS_AGE_MS_MAX,
+      random: env.random,
+      refused: (keyspace) => keyspaceMeter.refused(keyspace),
+      evicted: (keyspace) => keyspaceMeter.evicted(keyspace),
+    },
     leaderless,
     isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
     program: services.program,
@@ -208,6 +217,13 @@ export async function buildComponents(
     host,
     machineOf: (group) => replicas.machineOf(group),
     onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.metadata)),
+  });
+  const keyspaceMeter = new KeyspaceMeter({
+    clock: env.clock,
+    keyspaces,
+    led: () =>
+      host.replicas.flatMap(({ isLeader, group }) => (isLeader && replicas.machineOf(group)?.data) || []),
+    shards: () => membership.replicaSets.length,
   });
   const placement = createPlacement({
     host,
@@ -270,6 +286,7 @@ export async function buildComponents(
     administrators,
     requirements,
     diskLoad,
+    keyspaceMeter,
     engine,
     host,
     keyspaces,
@@ -323,6 +340,7 @@ export async function buildComponents(
     readiness,
     eventLoop,
     diskLoad,
+    keyspaceMeter,
     leaderless,
     keyspaces,
   };

@@ -29,6 +29,7 @@ interface RouterDependencies
   extends Pick<
     Components,
     | "diskLoad"
+    | "keyspaceMeter"
     | "engine"
     | "host"
     | "keyspaces"
@@ -125,6 +126,7 @@ export function buildRouter(
     features,
     timings: { silentMs: 2 * forwarding.limits.silentMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
+    refused: dependencies.keyspaceMeter.refused,
     fail: services.options.onFatal,
   });
   const status: Components["status"] = (listed) =>

@@ -10,6 +10,7 @@ import type { Reconciler } from "../cluster/placement/reconciler.ts";
 import type { Replicas } from "../cluster/replicas/replicas.ts";
 import type { Restores } from "../cluster/restores.ts";
 import type { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
+import type { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { FileLock } from "../env/env.ts";
@@ -42,6 +43,7 @@ export interface Components {
   readonly readiness: ReadinessCheck;
   readonly eventLoop: EventLoopMonitor;
   readonly diskLoad: DiskLoadMonitor;
+  readonly keyspaceMeter: KeyspaceMeter;
   /** `shards`: the status of the replicas, if the caller has read it already. */
   readonly status: (shards?: NodeStatus["shards"]) => NodeStatus;
 }

@@ -17,6 +17,7 @@ export function readNodeStatus(
   {
     coordinator,
     diskLoad,
+    keyspaceMeter,
     engine,
     host,
     leaderless,
@@ -28,6 +29,7 @@ export function readNodeStatus(
     Components,
     | "coordinator"
     | "diskLoad"
+    | "keyspaceMeter"
     | "restores"
     | "engine"
     | "host"
@@ -66,6 +68,8 @@ export function readNodeStatus(
     isRestoring: restores.isRestoring,
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     diskLoad: diskLoad.status(clock.nowMs()),
+    keyspaces: keyspaceMeter.status(),
+    ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: services.env.memoryUse,
     coordinator: coordinator.status(),
     leaderless: () => leaderless.status,

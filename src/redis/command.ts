@@ -185,6 +185,8 @@ export interface Command {
   readonly isTransactional: boolean;
   /** Can be called by a script. */
   readonly isScriptable: boolean;
+  /** Has the flag `denyoom`, so a full keyspace refuses it. */
+  readonly mayAddData: boolean;
   readonly execute: Execute | undefined;
   readonly translate: Translate | undefined;
   /** By name in upper case. */
@@ -219,6 +221,7 @@ export function defineCommand(row: Command["row"], name: string): Omit<Command, 
     isScript,
     isBlocking: flags.includes("blocking"),
     isTransactional,
+    mayAddData: flags.includes("denyoom"),
     isScriptable: isTransactional && !flags.includes("noscript"),
     execute,
     translate,

@@ -7,6 +7,7 @@
  * | TIMEOUT | TIMEOUT | Redis has no such code: the write may have happened, or may still happen |
  * | OVERLOADED | TRYAGAIN | Redis Cluster's code for a temporary refusal: nothing was done, and clients retry |
  * | READ_ONLY | MISCONF | Redis' code for writes while its disk is full |
+ * | KEYSPACE_FULL | OOM | Redis' code and text for writes at `maxmemory` |
  * | UNAUTHENTICATED, DENIED | NOAUTH, NOPERM | the same meanings |
  * | CROSS_SHARD | CROSSSLOT | the same meaning |
  * | WRONG_TYPE | WRONGTYPE | the same meaning |
@@ -52,6 +53,7 @@ export function errorText(response: ClientResponse): string {
   if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;
   if (error === "WRONG_TYPE") return WRONG_TYPE;
+  if (error === "KEYSPACE_FULL") return `OOM command not allowed when used memory > 'maxmemory': ${message}`;
   return `${CODES[error] ?? "ERR"} ${message}`;
 }
 

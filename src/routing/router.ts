@@ -219,8 +219,14 @@ export class Router implements RequestHandler {
     if (denial !== undefined) {
       // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is denied. Reply with the
       // keyspace's error instead of the denial, so that the client retries.
-      const hasId = request.kind === "dropKeyspace" || request.kind === "changeKeyspace";
-      sink.reply(requestId, (hasId ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial);
+      const hasId =
+        request.kind === "dropKeyspace" ||
+        request.kind === "changeKeyspace" ||
+        request.kind === "limitKeyspace";
+      sink.reply(
+        requestId,
+        (hasId && request.id !== undefined ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial,
+      );
       return;
     }
     if (isCoordinated(request)) {

@@ -86,6 +86,7 @@ export const REQUEST_RULES: {
   createKeyspace: { command: "manage|keyspaces", manages: ({ name }) => name },
   dropKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
   changeKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
+  limitKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
   repair: { command: "manage|replicas" },
   changeMember: { command: "manage|members" },
   join: { command: "manage|join" },

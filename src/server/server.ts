@@ -55,6 +55,8 @@ export interface Server {
   sweep(): void;
   /** To be told what happens to the keys that this node leads. */
   readonly keyEvents: EventSource;
+  /** Whether a client has set `maxmemory`, which has no effect. */
+  readonly ignoresMaxmemory: boolean;
   /** Executes Redis commands for the shards of this node. */
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */
@@ -192,6 +194,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   get commandCounts(): CommandTimes["counts"] {
     return this.#redis.times.counts;
+  }
+
+  get ignoresMaxmemory(): boolean {
+    return this.#redis.settings.hasMaxmemory;
   }
 
   get keyEvents(): EventSource {

@@ -1,9 +1,11 @@
 /** What a replica needs from its node. */
+
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
 import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
+import type { GroupLimits } from "./limits/group-limits.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { GroupReader } from "./read/group-reader.ts";
@@ -36,6 +38,8 @@ export interface ReplicaDependencies {
   readonly budget: TurnBudget;
   /** Shared by all replicas. Without it, writes are never held back. */
   readonly pacer?: Pick<WritePacer, "isHolding" | "holds"> | undefined;
+  /** `undefined` for the system group. */
+  readonly sizeLimits?: GroupLimits | undefined;
   /** Answers reads. */
   readonly reader: Pick<GroupReader, "read" | "takePin" | "prepareScan">;
   /** The replica's data in the engine; `undefined` for the system group. */

@@ -543,7 +543,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         for (const replica of replicas) replica.unreachable(leader);
     }
     if (mayTakePart && this.readOnlyReason === undefined && !this.#isOverwhelmed)
-      for (const replica of this.#replicas) replica.expireKeys();
+      for (const replica of this.#replicas) {
+        replica.expireKeys();
+        replica.enforceLimits();
+      }
     this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);

@@ -145,6 +145,8 @@ export class Replica {
   #hasBacklog = false;
   /** Whether the leader has expired keys to delete. */
   #isExpiring = false;
+  /** Whether the keys of a keyspace with a size limit are being counted. */
+  #isCounting = false;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
   /** Ticks since this replica last led the group or had no writes to answer. */
@@ -531,6 +533,19 @@ export class Replica {
     this.#deps.wake(this);
   }
 
+  /** To be called with every tick, also while the replica is idle. Continues the count of limited keyspaces, and their eviction. */
+  enforceLimits(): void {
+    const limits = this.#deps.sizeLimits;
+    if (limits === undefined || limits.isEmpty || this.#installer.isInProgress) return;
+    this.#isCounting = limits.count();
+    this.#writes.tickEviction();
+    if (this.#isCounting || this.#mustEvict) this.#deps.wake(this);
+  }
+
+  get #mustEvict(): boolean {
+    return this.isLeader && this.#writes.mustEvict;
+  }
+
   /**
    * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`: a quiescent replica does so too,
    * because its leader may have woken up meanwhile, and would step down without a reply.
@@ -584,7 +599,7 @@ export class Replica {
 
   /** Whether writes wait to be executed, including the deletion of expired keys. */
   get hasQueuedWrites(): boolean {
-    return this.#writes.hasQueued || this.#isExpiring;
+    return this.#writes.hasQueued || this.#isExpiring || this.#mustEvict;
   }
 
   /** Whether this replica has added to the log store since the last flush began. */
@@ -672,6 +687,8 @@ export class Replica {
       this.#handle(installed);
     }
     this.#splitter?.proposer.advance();
+    this.#isCounting &&= this.#deps.sizeLimits!.count();
+    if (this.#isCounting) this.#deps.wake(this);
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
@@ -886,6 +903,7 @@ export class Replica {
     if (!this.hasQueuedWrites || this.#splitter?.proposer.holdsWrites || this.#mustRepeatSplit) return;
     const { lastIndex } = this.#core;
     this.#isExpiring &&= this.#writes.proposeExpiry();
+    if (this.#mustEvict) this.#writes.proposeEviction();
     if (this.#writes.hasQueued) this.#writes.propose();
     if (this.#writes.hasQueued || this.#core.lastIndex !== lastIndex) this.#idleTicks = 0;
   }

@@ -145,6 +145,9 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     changeKeyspace: [
       { request: { id: managed.id, read: "one", write: "one", forwarded }, command: "manage|keyspaces" },
     ],
+    limitKeyspace: [
+      { request: { id: managed.id, bytes: 0, whenFull: "refuse", forwarded }, command: "manage|keyspaces" },
+    ],
     dropKeyspace: [{ request: { id: managed.id, forwarded }, command: "manage|keyspaces" }],
     repair: [{ request: { shard, sinceMs: undefined }, command: "manage|replicas" }],
     changeMember: [

@@ -1,9 +1,9 @@
 import { type FunctionLibrary, librariesSchema } from "../../../protocol/client/function-libraries.ts";
-import { keyspacesSchema } from "../../../protocol/client/keyspaces.ts";
+import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { type ClusterRequirements, requirementsSchema } from "../../../protocol/requirements.ts";
-import { boolean, keyspaceIdSchema, record, type Schema, whole } from "../../../protocol/schema.ts";
+import { boolean, keyspaceIdSchema, optional, record, type Schema, whole } from "../../../protocol/schema.ts";
 import type { User } from "../../security/user.ts";
 import { usersSchema } from "../../security/user-facts.ts";
 
@@ -17,6 +17,7 @@ export interface Catalog {
     readonly drops: number;
     /** By id, without `default`. */
     readonly live: readonly Keyspace[];
+    readonly defaultLimit?: SizeLimit | undefined;
   };
   /** With the hashes of their passwords. */
   readonly users: readonly User[];
@@ -30,7 +31,12 @@ export const count: Schema<number> = whole(0, Number.MAX_SAFE_INTEGER);
 
 export const catalogSchema: Schema<Catalog> = record<Catalog>({
   timeMs: count,
-  keyspaces: record<Catalog["keyspaces"]>({ next: keyspaceIdSchema, drops: count, live: keyspacesSchema }),
+  keyspaces: record<Catalog["keyspaces"]>({
+    next: keyspaceIdSchema,
+    drops: count,
+    live: keyspacesSchema,
+    defaultLimit: optional(sizeLimitSchema),
+  }),
   users: usersSchema,
   requirements: requirementsSchema,
   functions: librariesSchema,

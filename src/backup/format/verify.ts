@@ -187,6 +187,7 @@ class History {
     if (early.length === 0) return catalog;
     const kept = live.filter(({ name }) => !early.some((created) => created.name === name));
     const keyspaces = {
+      ...catalog.keyspaces,
       next: keyspaceId(early.at(-1)!.id + 1),
       drops: drops + live.length - kept.length,
       live: [...kept, ...early],

@@ -154,6 +154,7 @@ function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: Restor
     isPinned: isPinned(manifest, saved),
     nextKeyspace: saved.keyspaces.next,
     keyspaces: saved.keyspaces.live,
+    ...(saved.keyspaces.defaultLimit && { defaultLimit: saved.keyspaces.defaultLimit }),
     users: skipsUsers ? [] : saved.users,
     libraries: saved.functions,
   };

@@ -1,4 +1,5 @@
 /** The part of `import` that follows a Redis server as a replica. */
+
 import { detach, followRedis } from "../../backup/import/follow/follow.ts";
 import { isRedisUrl } from "../../backup/import/redis/redis-url.ts";
 import { JobError } from "../../backup/job.ts";
@@ -7,6 +8,7 @@ import { type CommandOption, type JobAction, type JobContext, type Options, Usag
 import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
 import { serverOptions } from "./import-server.ts";
+import { withLimitWarnings } from "./size-limits.ts";
 
 export const FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--follow", summary: "replicate a Redis server until Ctrl-C" },
@@ -49,18 +51,21 @@ export function planFollow(location: string, options: Options): JobAction | unde
           "BAD_INPUT",
           "--follow copies all databases, so it cannot be combined with --keyspace",
         );
-      const { keys, writes } = await followRedis(job, await job.connect(), location, {
-        ...serverOptionsOf(job),
-        mayEmpty: (reason) => mayEmpty(job, reason, options.yes !== undefined),
-        caughtUp: () =>
-          job.show(
-            textReply(
-              true,
-              "caught up; stop the programs that write, and then press Ctrl-C to complete the copy",
-              { event: "caughtUp" },
+      const client = await job.connect();
+      const { keys, writes } = await withLimitWarnings(job, client, () =>
+        followRedis(job, client, location, {
+          ...serverOptionsOf(job),
+          mayEmpty: (reason) => mayEmpty(job, reason, options.yes !== undefined),
+          caughtUp: () =>
+            job.show(
+              textReply(
+                true,
+                "caught up; stop the programs that write, and then press Ctrl-C to complete the copy",
+                { event: "caughtUp" },
+              ),
             ),
-          ),
-      });
+        }),
+      );
       const text = `the copy is complete; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
       return textReply(true, text, { event: "complete", keys, writes });
     },

@@ -16,6 +16,7 @@ import { bytesOf, textOf } from "./arguments.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
 import { FOLLOW_OPTIONS, planFollow } from "./import-follow.ts";
 import { SERVER_OPTIONS, serverSource } from "./import-server.ts";
+import { withLimitWarnings } from "./size-limits.ts";
 
 const SAMPLE_COLUMNS = 36;
 
@@ -78,13 +79,8 @@ export const IMPORT_COMMAND: Command<JobAction> = {
         const found = source(expandHome(location), job, sourceOptions);
         const batches = keyPrefix === undefined ? found : withKeyPrefix(found, keyPrefix);
         try {
-          await importItems(
-            job,
-            client,
-            batches,
-            { keyspace, replaces: options.replace === true, isDryRun },
-            tally,
-          );
+          const settings = { keyspace, replaces: options.replace === true, isDryRun };
+          await withLimitWarnings(job, client, () => importItems(job, client, batches, settings, tally));
         } catch (error) {
           if (tally.written > 0 && !isDryRun)
             job.warn(`${counted(tally.written, "key")} had been imported when the import stopped`);

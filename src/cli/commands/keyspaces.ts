@@ -1,19 +1,27 @@
 /** The command that creates, lists and drops keyspaces. */
+import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
+import { NO_LEADERLESS_LIMIT } from "../../../protocol/client/keyspaces.ts";
+import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE, keyspaceId } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/client.ts";
+import { bytes } from "../../health/figures.ts";
+import { limitText, marked } from "../../health/keyspace-sizes.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
-import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
 import { DECLINED, isConfirmed } from "./consent.ts";
+import { type LimitChange, limitChangeOf, objectionTo, usageOrNone } from "./size-limits.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const ACTIONS = ["create", "change", "list", "show", "drop"] as const;
 /** What `change` can change. */
-const LEVELS: readonly string[] = ["read", "write"];
+const CHANGEABLE: readonly string[] = ["read", "write", "maxSize", "whenFull"];
+
+type Described = Keyspace & { readonly usage?: Omit<KeyspaceUsage, "name" | "limit"> };
 
 export const KEYSPACE_COMMANDS: readonly Command[] = [
   {
@@ -41,19 +49,24 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
         flags: "--colocated",
         summary: "create, raft: keep all keys in one shard, for transactions and scripts",
       },
+      { flags: "--max-size <size>", summary: "raft: limit its keys and values (512mb, 2GiB, none)" },
+      { flags: "--when-full <policy>", summary: "at the limit: refuse (default), evict or evict-expiring" },
       { flags: "--count", summary: "show: also count the keys, by reading all of them" },
-      { flags: "--yes", summary: "drop: do not ask for confirmation" },
+      { flags: "--yes", summary: "drop, change: do not ask for confirmation" },
     ],
     summary: "create, change, list, show, drop keyspaces",
     details: [
       "A keyspace is a separate set of keys. drop deletes it and all its keys for good.",
       "On a terminal, drop asks for confirmation.",
+      "The name of a Redis database is its number, 0 to 15.",
+      "A limit that would evict keys at once needs a confirmation or --yes.",
     ],
     examples: [
       "keyspace create orders",
       "keyspace create jobs --colocated",
       "keyspace create sessions --mode quorum",
       "keyspace change sessions --read one",
+      "keyspace change 1 --max-size 2gb --when-full evict",
       "keyspace list",
       "keyspace show orders --count",
       "keyspace drop orders",
@@ -68,10 +81,10 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (!ACTIONS.some((known) => known === action)) {
     throw new UsageError(`keyspace has no action "${action}": it must be one of ${ACTIONS.join(", ")}.`);
   }
-  for (const option of ["mode", "read", "write", "conflicts", "sloppy", "colocated"]) {
-    const takesIt = action === "create" || (action === "change" && LEVELS.includes(option));
+  for (const option of ["mode", "read", "write", "conflicts", "sloppy", "colocated", "maxSize", "whenFull"]) {
+    const takesIt = action === "create" || (action === "change" && CHANGEABLE.includes(option));
     if (options[option] !== undefined && !takesIt) {
-      throw new UsageError(`keyspace ${action} takes no --${option}.`);
+      throw new UsageError(`keyspace ${action} takes no --${option.replace(/[A-Z]/, "-$&").toLowerCase()}.`);
     }
   }
   if (options.count !== undefined && action !== "show") {
@@ -81,7 +94,7 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
     const takes = action === "list" ? "no name" : "a name";
     throw new UsageError(`keyspace ${action} takes ${takes}: see help keyspace.`);
   }
-  if (action === "list") return async ({ client }) => listReply(await client.listKeyspaces());
+  if (action === "list") return async ({ client }) => listReply(await describeAll(client));
   if (action === "show") return ({ client }) => show(client, name!, options.count !== undefined);
   if (action === "create") return planCreate(name!, options);
   if (action === "change") return planChange(name!, options);
@@ -113,8 +126,13 @@ function planCreate(name: string, options: Options): Action {
   }
   const read = levelOf(options.read, "--read");
   const write = levelOf(options.write, "--write");
+  const change = limitChangeOf(options);
+  if (change !== undefined && mode === "quorum") throw new UsageError(`--max-size: ${NO_LEADERLESS_LIMIT}.`);
+  if (change !== undefined && change.bytes === undefined)
+    throw new UsageError("--when-full needs --max-size.");
+  const limit = change?.bytes ? ({ whenFull: "refuse", ...change, bytes: change.bytes } as const) : undefined;
   return async ({ client }) => {
-    const keyspace = await client.createKeyspace(name, {
+    const created = await client.createKeyspace(name, {
       mode,
       ...(read === undefined ? {} : { read }),
       ...(write === undefined ? {} : { write }),
@@ -122,6 +140,8 @@ function planCreate(name: string, options: Options): Action {
       ...(options.sloppy === undefined ? {} : { sloppy: true }),
       ...(options.colocated === undefined ? {} : { colocated: true }),
     });
+    if (limit !== undefined) await client.limitKeyspace(name, limit);
+    const keyspace = { ...created, ...(limit && { limit }) };
     return textReply(true, `created ${describe(keyspace)}`, keyspace);
   };
 }
@@ -129,9 +149,15 @@ function planCreate(name: string, options: Options): Action {
 function planChange(name: string, options: Options): Action {
   const read = levelOf(options.read, "--read");
   const write = levelOf(options.write, "--write");
+  const change = limitChangeOf(options);
   if (read === undefined && write === undefined) {
-    throw new UsageError("keyspace change needs --read or --write: the rest can't be changed.");
+    if (change !== undefined) return (context) => changeLimit(context, options, name, change);
+    throw new UsageError(
+      "keyspace change needs --read, --write, --max-size or --when-full: the rest can't be changed.",
+    );
   }
+  if (change !== undefined)
+    throw new UsageError(`--read and --write take no size limit: ${NO_LEADERLESS_LIMIT}.`);
   return async ({ client }) => {
     const keyspace = await client.changeKeyspace(name, {
       ...(read === undefined ? {} : { read }),
@@ -141,30 +167,65 @@ function planChange(name: string, options: Options): Action {
   };
 }
 
+/** An option that is left out keeps its value. */
+async function changeLimit(
+  context: CommandContext,
+  options: Options,
+  given: string,
+  change: LimitChange,
+): Promise<Reply> {
+  const { client } = context;
+  const name = isDefaultKeyspace(given) ? DEFAULT_KEYSPACE : given;
+  const before = await describeOne(client, name);
+  const { bytes: size, whenFull = "refuse" } = { ...before?.limit, ...change };
+  if (size === undefined)
+    throw new UsageError(`--when-full needs --max-size, because ${given} has no limit yet.`);
+  const limit = size === 0 ? undefined : { bytes: size, whenFull };
+  const objection =
+    limit && before?.mode === "raft" ? await objectionTo(context, options, name, limit) : undefined;
+  if (objection !== undefined) return objection;
+  await client.limitKeyspace(name, limit ?? null);
+  const { limit: _, usage: __, ...keyspace } = before ?? (await describeOne(client, name))!;
+  const changed = { ...keyspace, ...(limit && { limit }) };
+  return textReply(true, `changed ${describe(changed)}`, changed);
+}
+
 function isConflicts(text: string): text is QuorumSettings["conflicts"] {
   return (CONFLICTS as readonly string[]).includes(text);
 }
 
-/** `sessions (number 1, quorum: read quorum, write quorum, lww)`. */
-function describe({ id, mode, name, quorum, colocated }: Keyspace): string {
+/** `sessions (quorum: read quorum, write quorum, lww)`, or `1 (raft, colocated, limit 2.0 GiB, evict)`. */
+function describe({ mode, name, quorum, colocated, limit }: Keyspace): string {
   const settings =
     quorum === undefined
-      ? colocated
-        ? ", colocated"
-        : ""
+      ? `${colocated ? ", colocated" : ""}${limit ? `, limit ${limitText(limit)}` : ""}`
       : `: read ${quorum.read}, write ${quorum.write}, ${quorum.conflicts}${quorum.sloppy ? ", sloppy" : ""}`;
-  return `${name} (number ${id}, ${mode}${settings})`;
+  return `${name} (${mode}${settings})`;
+}
+
+/** All keyspaces, beginning with the default one. */
+async function describeAll(client: Client): Promise<readonly Described[]> {
+  const [created, usages] = await Promise.all([client.listKeyspaces(), usageOrNone(client)]);
+  const byName = new Map(usages.map(({ name, limit, ...usage }) => [name, { limit, usage }]));
+  const limit = byName.get(DEFAULT_KEYSPACE)?.limit;
+  const first = { id: keyspaceId(0), name: DEFAULT_KEYSPACE, mode: "raft", ...(limit && { limit }) } as const;
+  return [first, ...created].map((keyspace) => {
+    const usage = byName.get(keyspace.name)?.usage;
+    return { ...keyspace, ...(usage && { usage }) };
+  });
+}
+
+async function describeOne(client: Client, name: string): Promise<Described | undefined> {
+  const all = await describeAll(client);
+  return isDefaultKeyspace(name) ? all[0] : all.find((keyspace) => keyspace.name === name);
 }
 
 async function show(client: Client, name: string, counts: boolean): Promise<Reply> {
-  const isDefault = name === DEFAULT_KEYSPACE;
-  const found = isDefault
-    ? { id: keyspaceId(0), name, mode: "raft" as const }
-    : (await client.listKeyspaces()).find((keyspace) => keyspace.name === name);
+  const found = await describeOne(client, name);
   if (found === undefined) return textReply(false, "(no such keyspace)", null);
   const what = describe(found);
   if (!counts) return textReply(true, what, found);
-  const keys = await countKeys(isDefault ? client : await client.keyspace(name));
+  const keys = await countKeys(await client.keyspace(name));
   return textReply(true, `${what}\n${keys} key${keys === 1 ? "" : "s"}`, { ...found, keys });
 }
 
@@ -174,16 +235,38 @@ async function countKeys(client: Client): Promise<number> {
   return keys;
 }
 
-function listReply(keyspaces: readonly Keyspace[]): Reply {
-  const all = [{ id: 0, name: DEFAULT_KEYSPACE, mode: "raft" }, ...keyspaces];
+function listReply(keyspaces: readonly Described[]): Reply {
   return {
     ok: true,
     text: (look) => {
-      if (!look.tables) return all.map(({ id, name, mode }) => `${name} ${id} ${mode}`).join("\n");
-      const table = plainTable(["keyspace", "number", "mode"], look, { right: [1] });
-      for (const { id, name, mode } of all) table.push([name, String(id), mode]);
+      const rows = keyspaces.map((keyspace) => rowOf(keyspace, look.tables ? bytes : String));
+      if (!look.tables) return rows.map((row) => row.join(" ")).join("\n");
+      const head = [
+        "keyspace",
+        "database",
+        "mode",
+        "keys",
+        "size",
+        "limit",
+        "when full",
+        "evicted",
+        "refused",
+      ];
+      const table = plainTable(head, look, { right: [1, 3, 4, 5, 7, 8] });
+      for (const row of rows) table.push(row);
       return table.toString();
     },
-    json: () => ({ keyspaces: all }),
+    json: () => ({ keyspaces }),
   };
+}
+
+function rowOf({ name, mode, limit, usage }: Described, size: (bytes: number) => string): string[] {
+  const database = name === DEFAULT_KEYSPACE ? "0" : isDatabase(name) ? name : "-";
+  const sizes =
+    usage === undefined ? ["-", "-"] : [marked(usage, `${usage.keys}`), marked(usage, size(usage.bytes))];
+  const ofLimit =
+    limit === undefined
+      ? ["-", "-", "-", "-"]
+      : [size(limit.bytes), limit.whenFull, `${usage?.evictedKeys ?? "-"}`, `${usage?.refusedWrites ?? "-"}`];
+  return [name, database, mode, ...sizes, ...ofLimit];
 }

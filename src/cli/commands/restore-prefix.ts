@@ -1,4 +1,5 @@
 /** `restore --prefix`: shows what it would write, asks, and reports. */
+
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { formatTime } from "../../backup/format/backups.ts";
 import { type PrefixResult, type Preview, restorePrefix } from "../../backup/prefix/restore-prefix.ts";
@@ -9,6 +10,7 @@ import { quote } from "../quoting.ts";
 import { textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
 import { chosenKeyspace } from "./file-formats.ts";
+import { withLimitWarnings } from "./size-limits.ts";
 
 const MEMORY_BYTES_MAX = 300 * 1024 * 1024;
 const STAR = 0x2a;
@@ -34,12 +36,10 @@ export function planPrefixRestore(
         return yes !== undefined || (job.ask !== undefined && isConfirmed(job.ask, "Continue?"));
       };
       const store = openStore(location, job.variables, job);
-      const result = await restorePrefix(store, await job.connect(), job, {
-        keyspace,
-        prefix,
-        untilMs,
-        confirm,
-      });
+      const client = await job.connect();
+      const result = await withLimitWarnings(job, client, () =>
+        restorePrefix(store, client, job, { keyspace, prefix, untilMs, confirm }),
+      );
       const { backup, create, replace, expired, written, refusals } = result;
       const hasKeys = create + replace > 0;
       let outcome = job.ask === undefined ? "nothing was changed: that takes --yes" : "nothing was changed";

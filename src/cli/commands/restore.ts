@@ -11,6 +11,7 @@ import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
 import { ESCAPED, keyOption } from "./escaped-key.ts";
 import { planPrefixRestore } from "./restore-prefix.ts";
+import { withLimitWarnings } from "./size-limits.ts";
 
 export const RESTORE_COMMAND: Command<JobAction> = {
   name: "restore",
@@ -59,7 +60,9 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
       const ask = options.yes === undefined ? context.ask : undefined;
       const confirm = ask && (() => isConfirmed(ask, "Continue?"));
       const client = await context.connect();
-      const result = await restore(store, client, context, { untilMs, skipsUsers, confirm });
+      const result = await withLimitWarnings(context, client, () =>
+        restore(store, client, context, { untilMs, skipsUsers, confirm }),
+      );
       return restoredReply(result, result.writes === 0 ? undefined : await countKeys(context, client));
     },
   };

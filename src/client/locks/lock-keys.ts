@@ -1,5 +1,7 @@
 /** The keys of a lock: their names, and how a client waits for one to change. */
+
 import type { TransactionResult } from "../../../protocol/client/transaction-messages.ts";
+import { keyOfLock } from "../../../protocol/lock-keys.ts";
 import { FlotillaError } from "../errors.ts";
 import type { ConditionalOperations } from "../transactions/compare-and-run.ts";
 import type { Watcher, WatchOptions } from "../watch/watcher.ts";
@@ -11,15 +13,10 @@ export interface LockStore {
   watch(options: WatchOptions): Watcher;
 }
 
-const HASH_TAG = /^[^{]*\{[^}]+\}/;
-
-/**
- * The key of a lock, and the prefix of its other keys. It begins with the name, so that key patterns of users apply, and it has the slot
- * of the name, so that a transaction can use both. Throws `FlotillaError` (BAD_REQUEST).
- */
+/** See `keyOfLock`. Throws `FlotillaError` (BAD_REQUEST). */
 export function lockKeyOf(name: string): string {
-  if (HASH_TAG.test(name)) return `${name}:lock`;
-  if (/^[^{}]+$/.test(name)) return `${name}:lock{${name}}`;
+  const key = keyOfLock(name);
+  if (key !== undefined) return key;
   throw new FlotillaError(
     "BAD_REQUEST",
     "lock: name must not be empty, and may have braces only with a {hash tag}",

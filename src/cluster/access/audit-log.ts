@@ -5,6 +5,7 @@
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { ERRORS } from "../../../protocol/errors.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { AdminRequest, ClientRequest } from "../../../protocol/messages.ts";
 import { type Clock, FileError, type FileHandle, type FileSystem, type Log } from "../../env/env.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -21,6 +22,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   authenticate: false,
   changeFunctions: true,
   changeKeyspace: true,
+  limitKeyspace: true,
   changeMember: true,
   changeReplica: true,
   splitGroup: true,
@@ -155,7 +157,8 @@ export class AuditLog implements Audit {
     delete details.token;
     if (request.kind === "changeKeyspace" || request.kind === "dropKeyspace") {
       details.name = this.#deps.nameOf(request.id);
-    }
+    } else if (request.kind === "limitKeyspace")
+      details.name = request.id === undefined ? DEFAULT_KEYSPACE : this.#deps.nameOf(request.id);
     return details;
   }
 

@@ -32,7 +32,12 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
         const live = keyspaces.live.map(({ token: _, ...keyspace }) => keyspace);
         const catalog: Catalog = {
           timeMs: host.systemReplica.logTimeMs,
-          keyspaces: { next: keyspaces.next, drops: keyspaces.drops, live },
+          keyspaces: {
+            next: keyspaces.next,
+            drops: keyspaces.drops,
+            live,
+            ...(keyspaces.defaultLimit && { defaultLimit: keyspaces.defaultLimit }),
+          },
           users,
           requirements,
           functions: functions.libraries,

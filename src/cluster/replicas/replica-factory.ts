@@ -18,6 +18,8 @@ import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
 import type { FeedSizes } from "../../shard/feed/feed-sizes.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
 import { LegacyExecutor } from "../../shard/legacy/legacy-executor.ts";
+import { GroupLimits, type LimitSettings } from "../../shard/limits/group-limits.ts";
+import { RecentReads } from "../../shard/limits/recent-reads.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import { GroupReader } from "../../shard/read/group-reader.ts";
@@ -74,6 +76,7 @@ export interface ReplicasDependencies {
   readonly feed: Pick<ChangeFeed, "applying">;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
+  readonly limits: LimitSettings;
   /** The same shards' data of leaderless keyspaces. */
   readonly leaderless: Pick<QuorumService, "hasMerged" | "isSynced" | "prepareShard">;
   /** Whether the metadata is durable on this node. A replica can't be recovered without it. */
@@ -99,6 +102,7 @@ export class ReplicaFactory {
   readonly #keys = new EngineKeys();
   readonly #buffers: EntryBuffers;
   readonly #streams: StreamBudget;
+  readonly #reads = new RecentReads(() => this.#deps.limits.limits());
 
   constructor(deps: ReplicasDependencies, addChild: (child: ChildState) => Replica) {
     this.#addChild = addChild;
@@ -133,6 +137,7 @@ export class ReplicaFactory {
     return KeyValueMachine.create(shards, buffer, this.#keys, {
       replicaId: `${self}-${env.clock.wallMs()}`,
       waiters: this.#deps.calls.waiters,
+      reads: this.#reads,
       keepAlive: () => this.#deps.host.keepAlive(),
       effectsReader: (mutations, data, revision, timeMs, isOwn) => {
         reportKeyEvents(mutations, data, revision, timeMs, isOwn);
@@ -198,13 +203,22 @@ export class ReplicaFactory {
 
   #dataPathOf(
     machine: KeyValueMachine,
-  ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "legacy" | "space" | "splits"> {
+  ): Pick<
+    HostedReplicaDependencies,
+    "machine" | "reader" | "executor" | "legacy" | "space" | "splits" | "sizeLimits"
+  > {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
     const features = featuresAt(() => membership.metadata.featureLevel.level);
     const hasCoordinator = (): boolean => features.isActive("coordinator");
     const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace, hasCoordinator };
     const commands = { machine, layout, runner: this.#deps.calls, budget: host.budget };
-    const writes = { ...commands, log: env.log, restore: () => membership.metadata.restore };
+    const sizeLimits = new GroupLimits(machine.data, layout, this.#deps.limits);
+    const writes = {
+      ...commands,
+      limits: sizeLimits,
+      log: env.log,
+      restore: () => membership.metadata.restore,
+    };
     const { first } = machine.data.shards;
     return {
       machine,
@@ -214,6 +228,7 @@ export class ReplicaFactory {
         feedSizes: this.#deps.feedSizes,
         history: () => historyOf(membership.metadata),
       }),
+      sizeLimits,
       executor: new Executor(writes),
       legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),

@@ -44,6 +44,8 @@ export interface StatusSources {
   readonly isRestoring: boolean;
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
+  readonly keyspaces?: NodeStatus["keyspaces"];
+  readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: Env["memoryUse"];
@@ -105,6 +107,8 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(certificate === undefined ? {} : { tls: tlsStatus(certificate, sources.requiresTls) }),
     ...(leaderless === undefined ? {} : { leaderless }),
     ...(transactions && { transactions }),
+    ...(sources.keyspaces && { keyspaces: sources.keyspaces }),
+    ...(sources.ignoresMaxmemory && { ignoresMaxmemory: true }),
     memory: sources.memoryUse(),
     clock: sources.clock.status,
     queues: sources.queues(),

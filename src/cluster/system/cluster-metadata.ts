@@ -243,6 +243,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
         ? RESTORING.message
         : faultOfKeyspace(metadata.keyspaces, command.name);
     case "changeKeyspace":
+    case "limitKeyspace":
     case "dropKeyspace":
       return metadata.restore?.isRunning ? RESTORING.message : undefined;
     case "noteRecovery":

@@ -142,7 +142,14 @@ function restoredKeyspaces(before: KeyspaceMetadata, catalog: Catalog): Keyspace
     return { ...keyspace, id: isUsed ? keyspaceId(next++) : keyspace.id, token: 0 };
   });
   live.sort((a, b) => a.id - b.id);
-  return { ...before, version: before.version + 1, next: keyspaceId(next), live };
+  const { defaultLimit } = catalog;
+  return {
+    ...before,
+    version: before.version + 1,
+    next: keyspaceId(next),
+    live,
+    ...(defaultLimit && { defaultLimit }),
+  };
 }
 
 function withLibraries(

@@ -71,6 +71,7 @@ type StoredCommand =
 const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   notePrograms: "programs",
   changeKeyspace: "leaderless",
+  limitKeyspace: "sizeLimits",
   changeUser: "users",
   addToken: "users",
   requestSplit: "groups",

@@ -171,6 +171,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       return { ...metadata, tokens: afterToken(metadata.tokens, command) };
     case "createKeyspace":
     case "changeKeyspace":
+    case "limitKeyspace":
     case "dropKeyspace": {
       const keyspaces = afterCommand(metadata.keyspaces, command);
       return keyspaces === metadata.keyspaces ? metadata : { ...metadata, keyspaces };

@@ -12,6 +12,7 @@ import { Charts } from "./charts.tsx";
 import { DemoPanel, useDemo } from "./demo.tsx";
 import { HealthSummary } from "./health-summary.tsx";
 import type { ClusterEvent, History } from "./history.ts";
+import { KeyspaceTable } from "./keyspace-table.tsx";
 import { NodeTable } from "./node-table.tsx";
 import { ShardMap, shardCount } from "./shard-map.tsx";
 
@@ -37,6 +38,7 @@ export function ClusterView(props: {
             </div>
             <Totals status={loaded.status} />
             <NodeTable status={loaded.status} />
+            <KeyspaceTable status={loaded.status} />
             <Charts samples={history.samples} />
           </>
         )}

@@ -9,6 +9,7 @@ import type { ShardStatus } from "../../../protocol/messages.ts";
 import type { Components } from "../components.ts";
 import type { Services } from "../services.ts";
 import { clusterMetrics } from "./cluster-metrics.ts";
+import { keyspaceMetrics } from "./keyspace-metrics.ts";
 import { processMetrics } from "./process-metrics.ts";
 import { ElectionCounter, raftMetrics } from "./raft-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
@@ -42,6 +43,7 @@ export class Metrics {
     for (const read of [
       () => storageMetrics(status, components),
       () => [...processMetrics(status, services, components), ...requestMetrics(status, services)],
+      () => keyspaceMetrics(status),
       () => clusterMetrics(status, membership, isUp),
       () => raftMetrics(status, membership, isUp, this.#elections),
       () => transactionMetrics(status, components.coordinator.stats),

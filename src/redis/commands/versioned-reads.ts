@@ -75,6 +75,7 @@ function read(transaction: Transaction, args: Arguments, withValues: boolean): U
   for (let i = 2; i < args.length; i++) {
     const entry = transaction.get(args[i]!);
     if (entry !== undefined) existing++;
+    if (entry !== undefined && withValues) transaction.touch(args[i]!);
     if (withValues && entry?.isCollection === false) scratch.bytes(entry.value);
     else if (withValues) scratch.nil();
     if (scratch.length > REPLY_BYTES_MAX)

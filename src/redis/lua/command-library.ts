@@ -9,8 +9,13 @@ import type { LuaReply } from "./lua-reply.ts";
 import type { LuaStack } from "./lua-values.ts";
 
 export interface ScriptCaller {
-  /** Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write. */
-  call(args: readonly Uint8Array[], reply: Reply, isReadOnly: boolean): string | undefined;
+  /** Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write. `allowsOom`: it may add data to a full keyspace. */
+  call(
+    args: readonly Uint8Array[],
+    reply: Reply,
+    isReadOnly: boolean,
+    allowsOom: boolean,
+  ): string | undefined;
   /** Whether the user may run a command; `undefined`: there is no such command. */
   mayRun(args: readonly Uint8Array[]): boolean | undefined;
   /** Called before a tentative call of a function whose variables are too large for a copy. */
@@ -21,6 +26,7 @@ export interface ScriptCaller {
 export interface RunningScript {
   readonly caller: ScriptCaller;
   readonly isReadOnly: boolean;
+  readonly allowsOom: boolean;
   readonly reply: LuaReply;
 }
 
@@ -54,12 +60,12 @@ export function commandLibrary(running: () => RunningScript): Library {
 }
 
 /** Runs the command in the arguments, and pushes its reply. Returns whether that is an error. */
-function runCommand(stack: LuaStack, { caller, reply, isReadOnly }: RunningScript): boolean {
+function runCommand(stack: LuaStack, { caller, reply, isReadOnly, allowsOom }: RunningScript): boolean {
   const args = commandArguments(stack);
   // The arguments may fill the stack.
   stack.pop(stack.top);
   reply.begin();
-  const error = typeof args === "string" ? `ERR ${args}` : caller.call(args, reply, isReadOnly);
+  const error = typeof args === "string" ? `ERR ${args}` : caller.call(args, reply, isReadOnly, allowsOom);
   if (error !== undefined) {
     reply.begin();
     reply.error(error);

@@ -45,6 +45,7 @@ interface CompiledScript {
   /** The function's index in Lua's registry. */
   readonly reference: number;
   readonly mayWrite: boolean | undefined;
+  readonly allowsOom: boolean;
   readonly registered?: RegisteredFunction;
 }
 
@@ -153,12 +154,16 @@ export class LuaInterpreter {
     }
   }
 
-  #execute({ reference, mayWrite, registered }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
+  #execute(
+    { reference, mayWrite, allowsOom, registered }: CompiledScript,
+    run: ScriptRun,
+    writer: RespWriter,
+  ): void {
     const stack = this.#stack;
     const { module, state } = stack;
     const reply = this.#reply;
     reply.protocolVersion = 2;
-    this.#running = { caller: run.caller, isReadOnly: run.isRead || mayWrite === false, reply };
+    this.#running = { caller: run.caller, isReadOnly: run.isRead || mayWrite === false, allowsOom, reply };
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
@@ -213,7 +218,11 @@ export class LuaInterpreter {
       return Buffer.concat([utf8("ERR Error compiling script (new function): "), stack.bytes(-1)]);
     }
     stack.pop(1);
-    const script = { reference: stack.module.luaL_ref(stack.state, REGISTRY), mayWrite: source.mayWrite };
+    const script = {
+      reference: stack.module.luaL_ref(stack.state, REGISTRY),
+      mayWrite: source.mayWrite,
+      allowsOom: source.allowsOom,
+    };
     this.#scripts.set(sha, script);
     return script;
   }

@@ -8,6 +8,7 @@ export interface CompiledFunction {
   /** The callback's index in Lua's registry. */
   readonly reference: number;
   readonly mayWrite: boolean;
+  readonly allowsOom: boolean;
 }
 
 /** Reads the list on top of the stack, which the prelude's `loadLibrary` has returned. The keys are the names in lower case. */
@@ -34,7 +35,12 @@ export function readFunctions(stack: LuaStack): Map<string, CompiledFunction> {
     const flags = SCRIPT_FLAGS.filter(hasFlag);
     stack.pop(2);
     const registered = { name, flags, ...(description !== undefined && { description }) };
-    functions.set(name.toLowerCase(), { registered, reference, mayWrite: !flags.includes("no-writes") });
+    functions.set(name.toLowerCase(), {
+      registered,
+      reference,
+      mayWrite: !flags.includes("no-writes"),
+      allowsOom: flags.includes("allow-oom"),
+    });
   }
   return functions;
 }

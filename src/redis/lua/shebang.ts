@@ -7,6 +7,7 @@ export interface ScriptSource {
   readonly code: Uint8Array;
   /** What the shebang declares; `undefined`: there is no shebang. */
   readonly mayWrite: boolean | undefined;
+  readonly allowsOom: boolean;
 }
 
 export const BAD_NAME =
@@ -18,21 +19,22 @@ const [HASH, BANG, LINE_FEED] = [0x23, 0x21, 0x0a];
 
 /** Separates the shebang from the code, or returns the error reply. */
 export function parseShebang(text: Uint8Array): ScriptSource | string {
-  if (!hasShebang(text)) return { code: text, mayWrite: undefined };
+  if (!hasShebang(text)) return { code: text, mayWrite: undefined, allowsOom: false };
   const line = splitShebang(text);
   if (line === undefined) return "ERR Invalid script shebang";
   const { engine, options, code } = line;
   if (engine !== "lua") return `ERR Unexpected engine in script shebang: #!${engine}`;
-  let mayWrite = true;
+  let [mayWrite, allowsOom] = [true, false];
   for (const option of options) {
     if (!option.startsWith(FLAGS_OPTION)) return `ERR Unknown lua shebang option: ${option}`;
     const list = option.slice(FLAGS_OPTION.length);
     for (const flag of list === "" ? [] : list.split(",")) {
       if (!SCRIPT_FLAGS.includes(flag)) return `ERR Unexpected flag in script shebang: ${flag}`;
       if (flag === "no-writes") mayWrite = false;
+      if (flag === "allow-oom") allowsOom = true;
     }
   }
-  return { code, mayWrite };
+  return { code, mayWrite, allowsOom };
 }
 
 /** The name and the Lua code of a library, or the error reply. */

@@ -162,7 +162,7 @@ export class Execution implements Environment, ScriptCaller {
     return failure;
   }
 
-  call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {
+  call(args: Arguments, reply: Reply, isReadOnly: boolean, allowsOom: boolean): string | undefined {
     const command = this.find(args);
     if (command === undefined) return UNKNOWN;
     if (!hasArity(args, command.arity)) return WRONG_ARITY;
@@ -170,7 +170,7 @@ export class Execution implements Environment, ScriptCaller {
     if (error !== undefined) return error.includes("wrong number") ? WRONG_ARITY : UNKNOWN;
     if (!command.isScriptable) return NOT_ALLOWED;
     if (isReadOnly && changesState(command)) return READ_ONLY;
-    return this.#dispatch(command, args, reply, "lua");
+    return this.#dispatch(command, args, reply, "lua", allowsOom);
   }
 
   mayRun(args: Arguments): boolean | undefined {
@@ -273,6 +273,7 @@ export class Execution implements Environment, ScriptCaller {
     args: Arguments,
     reply: Reply,
     nesting: Nesting | undefined,
+    allowsOom = false,
   ): string | undefined {
     // This makes the meter start timing a command with very many arguments at once.
     this.work.charge(ARGUMENT_BYTES * args.length);
@@ -283,6 +284,7 @@ export class Execution implements Environment, ScriptCaller {
       this.#logDenial(missing, nesting);
       return permissionError(missing, this.user!);
     }
+    if (command.mayAddData && !allowsOom) this.#transaction.expectRoom();
     // The client's connection counts top-level commands in the statistics. Only those within MULTI or a script are counted here.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node, work } = this;

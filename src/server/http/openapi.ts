@@ -4,7 +4,7 @@ import { PARAMETERS } from "./parameters.ts";
 import { PROBLEM_JSON, type ProblemStatus } from "./problem.ts";
 import type { Content, Route } from "./route.ts";
 
-const COMMON_PROBLEMS: readonly ProblemStatus[] = [400, 401, 403, 500, 503, 504];
+const COMMON_PROBLEMS: readonly ProblemStatus[] = [400, 401, 403, 500, 503, 504, 507];
 const STRING = { type: "string" } as const;
 
 const DESCRIPTION = `Every GET operation also supports HEAD. An unknown or repeated parameter is an error, and + in a query means a space.
@@ -15,7 +15,7 @@ without Host; and a full URL whose host differs from Host, where only Host count
 
 const CODES = `400: BAD_REQUEST, CROSS_SHARD, or COMMAND_FAILED for a Redis error. 401: UNAUTHENTICATED. 403: DENIED, also for a refused Host or Origin.
 404: NO_KEY, NO_KEYSPACE, NO_ROUTE. 405: METHOD_NOT_ALLOWED. 409: WRONG_TYPE. 410: COMPACTED. 412: PRECONDITION_FAILED. 413: TOO_LARGE.
-431: HEADERS_TOO_LARGE. 500: INTERNAL. 503: UNAVAILABLE, OVERLOADED, READ_ONLY, SHUTTING_DOWN, RESTORING. 504: TIMEOUT.`;
+431: HEADERS_TOO_LARGE. 500: INTERNAL. 503: UNAVAILABLE, OVERLOADED, READ_ONLY, SHUTTING_DOWN, RESTORING. 504: TIMEOUT. 507: KEYSPACE_FULL.`;
 
 const SCHEMAS = {
   Bytes: {

@@ -27,6 +27,7 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   TOO_LARGE: 413,
   INTERNAL: 500,
   RESTORING: 503,
+  KEYSPACE_FULL: 507,
 };
 
 export type ProblemStatus = Exclude<HttpResponse["status"], 200 | 204 | 304 | 307>;

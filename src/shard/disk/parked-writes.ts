@@ -1,7 +1,6 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
-import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
-import { Parked, type ParkedRequest } from "./parked.ts";
+import { Parked, type ParkedRequest, type Wait } from "./parked.ts";
 
 interface Write extends ParkedRequest {
   readonly request: GroupWrite;
@@ -12,10 +11,10 @@ interface Write extends ParkedRequest {
 }
 
 /** The waits of parked writes, by their arrival. */
-type Waits = Map<number, DiskWait>;
+type Waits = Map<number, Wait>;
 
 /**
- * The writes that wait for the disk. A client of the binary protocol may send several writes of a key without waiting for the responses,
+ * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send several writes of a key without waiting for the responses,
  * so the later ones wait here too. A Redis connection orders its calls by itself.
  */
 export class ParkedWrites<Queued extends Write> {
@@ -42,7 +41,7 @@ export class ParkedWrites<Queued extends Write> {
   }
 
   /** The wait of an earlier write that this one must not overtake. */
-  waitBefore({ request, arrival }: Write): DiskWait | undefined {
+  waitBefore({ request, arrival }: Write): Wait | undefined {
     if (this.#keyed.size === 0 && this.#clears.size === 0) return undefined;
     if (request.kind === "clear") return earlierIn(this.#keyed, arrival);
     for (const key of nativeKeysOf(request)) {
@@ -52,7 +51,7 @@ export class ParkedWrites<Queued extends Write> {
     return undefined;
   }
 
-  add(write: Queued, wait: DiskWait): void {
+  add(write: Queued, wait: Wait): void {
     const { request, arrival, bytes } = write;
     this.#parked.add(write, wait);
     this.bytes += bytes;
@@ -88,7 +87,7 @@ export class ParkedWrites<Queued extends Write> {
   }
 }
 
-function earlierIn(waits: Waits | undefined, arrival: number): DiskWait | undefined {
+function earlierIn(waits: Waits | undefined, arrival: number): Wait | undefined {
   for (const [other, wait] of waits ?? []) if (other < arrival) return wait;
   return undefined;
 }

@@ -9,7 +9,7 @@
  * coordinator, and committed entries (`apply-look-ahead.ts`).
  */
 import { errorResponse } from "../../../protocol/errors.ts";
-import type { DiskWait } from "../../storage/table/disk-wait.ts";
+import { DiskWait } from "../../storage/table/disk-wait.ts";
 
 /** The obstacle of a request that needs data from the disk. A client gets it only if the request times out while it is parked. */
 export const ON_DISK = errorResponse(
@@ -25,6 +25,12 @@ export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
   return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
 }
 
+/** What a parked request waits for: a `DiskWait`, or room in a keyspace with a size limit. */
+export interface Wait {
+  whenOver(listener: () => void): void;
+  cancel(): void;
+}
+
 export interface ParkedRequest {
   readonly startedMs: number;
   missedRuns: number;
@@ -37,8 +43,8 @@ export class Parked<Request extends ParkedRequest> {
   count = 0;
   readonly #wake: () => void;
   /** The first request of each wait has missed. The others are held back behind it. */
-  readonly #waiting = new Map<DiskWait, Request[]>();
-  #over: DiskWait[] = [];
+  readonly #waiting = new Map<Wait, Request[]>();
+  #over: Wait[] = [];
 
   /** `wake` is called when a request becomes ready. */
   constructor(wake: () => void) {
@@ -49,7 +55,7 @@ export class Parked<Request extends ParkedRequest> {
     return this.#over.length > 0;
   }
 
-  add(request: Request, wait: DiskWait): void {
+  add(request: Request, wait: Wait): void {
     this.count++;
     if (this.#waiting.get(wait)?.push(request)) return;
     this.#waiting.set(wait, [request]);
@@ -66,7 +72,7 @@ export class Parked<Request extends ParkedRequest> {
     this.#over = [];
     return over.flatMap((wait) => {
       const requests = this.#remove(wait);
-      requests[0]!.missedRuns = missedRunsAfter(wait, requests[0]!.missedRuns);
+      if (wait instanceof DiskWait) requests[0]!.missedRuns = missedRunsAfter(wait, requests[0]!.missedRuns);
       return requests;
     });
   }
@@ -84,7 +90,7 @@ export class Parked<Request extends ParkedRequest> {
     return taken.flat();
   }
 
-  #remove(wait: DiskWait): Request[] {
+  #remove(wait: Wait): Request[] {
     const requests = this.#waiting.get(wait)!;
     this.#waiting.delete(wait);
     this.count -= requests.length;

@@ -1,7 +1,7 @@
 import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { endOf } from "../../data/field-expiry.ts";
-import { FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
+import { EVICTED, FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { MARK_KEYSPACE } from "../state/import-mark.ts";
@@ -30,6 +30,7 @@ export function keyEventReader(
     for (const mutation of mutations) {
       if ((mutation.kind === "delete" || mutation.kind === "notify") && mutation.event === "expired")
         observer.expiredKeys++;
+      else if (mutation.kind === "delete" && mutation.event === EVICTED) observer.evictedKeys++;
     }
     if (!observer.isWatching) return;
     const events: KeyEvent[] = [];

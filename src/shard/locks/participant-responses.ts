@@ -12,12 +12,15 @@ export function respond(
   needs: readonly Need[],
   header: readonly number[],
   find: (need: Need) => Found | undefined,
+  roomFor: (need: Need) => number = () => Number.POSITIVE_INFINITY,
 ): WriteResponse {
   return responseOf((writer) => {
     for (const number of header) writer.uint(number);
     for (const need of needs) {
       if (writer.length >= RESPONSE_BYTES) break;
       const found = find(need);
+      const bytes = roomFor(need);
+      if (found !== undefined && Number.isFinite(bytes)) FOUND.encode(writer, { kind: "room", bytes });
       if (found === undefined) writer.nil();
       else FOUND.encode(writer, found);
     }

@@ -33,6 +33,7 @@ import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { type RemovalBudget, removalBudget } from "../../data/hash.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { Log } from "../../env/env.ts";
+import type { GroupLimits } from "../limits/group-limits.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { hasImportMark, MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
@@ -48,6 +49,7 @@ export interface ParticipantDependencies {
   readonly overlay: Overlay;
   readonly waiters: WriteListener;
   readonly log: Pick<Log, "error">;
+  readonly limits?: GroupLimits | undefined;
 }
 
 /** The log entry that the executor is building. */
@@ -88,24 +90,29 @@ export class Participant {
       { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
     >();
     const budget = removalBudget();
-    const response = respond(needs, [entry.timeMs], (need) => {
-      const { shard, keyspace } = need;
-      if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
-      const position = positionOf(shard, keyspace);
-      if (need.kind === "shard") {
-        locks.set(position, { shard, keyspace, hashes: undefined });
-        return { kind: "shard" };
-      }
-      if (isKeyNeed(need)) {
-        if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
-        locks.get(position)!.hashes?.push(lockHashOf(need.key));
-        return this.#readKey(need, entry, budget);
-      }
-      const locksAll = locks.has(position) && locks.get(position)!.hashes === undefined;
-      return need.kind === "scan" && locksAll
-        ? readScan(this.#deps.overlay, need, entry.timeMs)
-        : this.#readLocked(id, need, entry.timeMs);
-    });
+    const response = respond(
+      needs,
+      [entry.timeMs],
+      (need) => {
+        const { shard, keyspace } = need;
+        if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
+        const position = positionOf(shard, keyspace);
+        if (need.kind === "shard") {
+          locks.set(position, { shard, keyspace, hashes: undefined });
+          return { kind: "shard" };
+        }
+        if (isKeyNeed(need)) {
+          if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
+          locks.get(position)!.hashes?.push(lockHashOf(need.key));
+          return this.#readKey(need, entry, budget);
+        }
+        const locksAll = locks.has(position) && locks.get(position)!.hashes === undefined;
+        return need.kind === "scan" && locksAll
+          ? readScan(this.#deps.overlay, need, entry.timeMs)
+          : this.#readLocked(id, need, entry.timeMs);
+      },
+      (need) => this.#roomFor(need),
+    );
     if (locks.size > 0) this.#log({ kind: "lock", id, locks: [...locks.values()] }, entry);
     return response;
   }
@@ -155,6 +162,12 @@ export class Participant {
     return responseOf((writer) => SHARD_LIST.encode(writer, served));
   }
 
+  #roomFor(need: Need): number {
+    const limited = isKeyNeed(need) ? this.#deps.limits?.of(need.keyspace) : undefined;
+    if (limited === undefined) return Number.POSITIVE_INFINITY;
+    return limited.isFull ? 0 : Math.max(1, Math.floor(limited.roomBytes));
+  }
+
   #serves(shard: ShardId): boolean {
     return hasShard(this.#deps.machine.data.shards, shard);
   }
@@ -187,6 +200,7 @@ export class Participant {
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
     }
+    if (found !== undefined) this.#deps.machine.data.touch(shard, keyspace, key);
     return foundKey(overlay, need, found, unchanged);
   }
 

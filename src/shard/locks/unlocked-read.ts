@@ -30,6 +30,7 @@ export function readUnlocked(
     const entry = data.get(shard, keyspace, need.key);
     const exists = entry !== undefined && !hasExpired(endOf(entry), time.clockMs);
     const unchanged = need.tokens.map((token) => data.isUnchanged(shard, keyspace, need.key, exists, token));
+    if (exists) data.touch(shard, keyspace, need.key);
     return foundKey(applied, need, entry, unchanged);
   });
 }

@@ -110,6 +110,10 @@ export class ReadTransaction implements Transaction {
     return undefined;
   }
 
+  touch(key: Uint8Array): void {
+    this.#data.touch(this.scope.shardOf(key), this.keyspace, key);
+  }
+
   scan(shard: ShardId, range: KeyRange): ScanPage {
     const options = { now: this.#logMs, deletedKeysMax: this.#deletedKeysMax };
     const page = this.#data.scan(this.scope.useShard(shard), this.keyspace, range, options, (deadline) =>
@@ -167,6 +171,7 @@ export class ReadTransaction implements Transaction {
 
   // A read has no writes to undo, and its reply is not logged.
   savepoint(): void {}
+  expectRoom(): void {}
   rollBack(): void {}
   reserve(): void {}
 }

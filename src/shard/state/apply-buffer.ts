@@ -92,7 +92,14 @@ export class ApplyBuffer {
   /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */
   reader(): Pick<
     Engine,
-    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "prepareScan" | "trace" | "snapshot"
+    | "estimate"
+    | "getEntry"
+    | "getEntryAtOnce"
+    | "iterate"
+    | "prepareScan"
+    | "randomKey"
+    | "trace"
+    | "snapshot"
   > {
     this.commit();
     return this.#engine;

@@ -8,13 +8,22 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
 import type { EngineIterator, Snapshot, StoredEntry } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import type { RangeEstimate } from "../../storage/range-estimate.ts";
 import { type DiskReads, NOT_IN_MEMORY } from "../../storage/table/disk-reads.ts";
+import type { RecentReads } from "../limits/recent-reads.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
-import { type EngineKeys, type Generation, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
+import {
+  type EngineKeys,
+  type Generation,
+  pageNumberOf,
+  SECTIONS,
+  type Section,
+  spanOfShards,
+} from "./engine-keys.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { KeyCounters } from "./key-counters.ts";
 import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
@@ -52,6 +61,8 @@ export class GroupData {
   latestDeadlineMs = 0;
   /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
   rewrittenBytes = 0;
+  /** Shared by the groups of a node. */
+  reads: RecentReads | undefined;
   /** While it is set, a lookup of a key or a page does not wait for the disk. It throws the error that `missed` returns. */
   onMiss: { missed(): Error } | undefined;
 
@@ -106,7 +117,7 @@ export class GroupData {
     upper.revision = this.revision;
     upper.latestDeadlineMs = this.latestDeadlineMs;
     upper.withDependents = new Set(this.#forget((position) => shardAt(position) >= at));
-    this.counters.remove((position) => shardAt(position) >= at, upper.counters);
+    this.counters.move((position) => shardAt(position) >= at, upper.counters);
     this.#shards = { first, end: at };
     return upper;
   }
@@ -245,8 +256,37 @@ export class GroupData {
   }
 
   /** See `Engine.estimate`. */
-  estimate(shard: ShardId, keyspace: KeyspaceId | undefined): RangeEstimate {
-    return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace));
+  estimate(shard: ShardId, keyspace: KeyspaceId | undefined, section?: Section): RangeEstimate {
+    return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace, section));
+  }
+
+  /** See `Engine.randomKey`. The result is an engine key. */
+  randomKey(shard: ShardId, keyspace: KeyspaceId | undefined, random: Random): Uint8Array | undefined {
+    return this.#buffer.reader().randomKey(...this.#keys.keyspaceSpan(shard, keyspace), random);
+  }
+
+  /** The engine's entries in a section of a keyspace, after an engine key or from the start. */
+  iterateSection(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    section: Section,
+    after: Uint8Array | undefined,
+    deletedKeysMax: number,
+  ): EngineIterator {
+    const [gte, lt] = this.#keys.keyspaceSpan(shard, keyspace, section);
+    return this.#buffer
+      .reader()
+      .iterate({ ...(after === undefined ? { gte } : { gt: after }), lt, deletedKeysMax });
+  }
+
+  /** Records that a client has read the value of a key, if its keyspace evicts. */
+  touch(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): void {
+    if (this.reads?.tracks(keyspace)) this.reads.record(shard, keyspace, key, this.revision);
+  }
+
+  /** The revision at the last read or write of a key. `written`: the key's revision. */
+  lastUse(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, written: number): number {
+    return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
 
   /** See `Engine.prepareScan`. */
@@ -333,7 +373,7 @@ export class GroupData {
       const keyspace = keyspaceAt(position) ?? 0;
       return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     };
-    this.counters.remove(isDeleted);
+    this.counters.emptied(isDeleted);
     const forgotten = this.#forget(isDeleted);
     if (forgotten.length > 0) this.writeBack();
     for (const section of forgotten.length > 0 ? Object.values(SECTIONS) : [SECTIONS.values]) {

@@ -13,6 +13,15 @@ export interface CountBudget {
   entries: number;
 }
 
+export type CounterDump = readonly [
+  keys: number,
+  bytes: number,
+  expiring: number,
+  withExpiringFields: number,
+  unloggedKeys: number,
+  unloggedUntilMs: number,
+];
+
 /** Reading this many bytes of a value takes about as long as reading an entry. */
 const BYTES_PER_ENTRY = 1024;
 const DELETED_KEYS_MAX = 2048;
@@ -41,6 +50,8 @@ export class KeyCounter {
   readonly #buffer: ApplyBuffer;
   #lastKey: Uint8Array | undefined;
   #withExpiringFields = 0;
+  /** The keys for which `expiresUnlogged` holds, and the latest of their deadlines. */
+  readonly #unlogged = { keys: 0, untilMs: 0 };
   /** No row of the expiry index has an earlier deadline. */
   #earliestMs = Number.POSITIVE_INFINITY;
   /** The first row of the expiry index that the second scan has not passed is this one or a later one. */
@@ -62,7 +73,12 @@ export class KeyCounter {
 
   /** Adds or removes a stored entry. */
   change(key: Uint8Array, entry: StoredEntry | undefined, sign: 1 | -1): void {
-    if (entry === undefined || expiresUnlogged(entry)) return;
+    if (entry === undefined) return;
+    if (expiresUnlogged(entry)) {
+      this.#unlogged.keys += sign;
+      this.#unlogged.untilMs = Math.max(this.#unlogged.untilMs, entry.expiresAt);
+      return;
+    }
     this.keys += sign;
     this.bytes += sign * (key.length + storedBytesOf(entry));
     if (entry.expiresAt !== 0) this.expiring += sign;
@@ -76,8 +92,30 @@ export class KeyCounter {
 
   /** Continues both scans at the log time `logMs`. After `done`, `expiredAt` is exact for times up to `untilMs`. */
   advance(logMs: number, untilMs: number, budget: CountBudget): CountState {
-    const state = this.isComplete ? "done" : this.#scanKeys(logMs, budget);
-    return state === "done" ? this.#scanRows(untilMs, budget) : state;
+    const isCounted = this.count(budget);
+    if (this.#unlogged.keys > 0 && !hasExpired(this.#unlogged.untilMs, logMs)) return "needsScan";
+    return isCounted ? this.#scanRows(untilMs, budget) : "paused";
+  }
+
+  /** Continues the first scan. Returns whether it has ended. */
+  count(budget: CountBudget): boolean {
+    if (!this.isComplete && budget.entries > 0) this.#scanKeys(budget);
+    return this.isComplete;
+  }
+
+  /** Only of a complete counter. */
+  dump(): CounterDump {
+    const { keys, untilMs } = this.#unlogged;
+    return [this.keys, this.bytes, this.expiring, this.#withExpiringFields, Math.max(0, keys), untilMs];
+  }
+
+  /** Makes a new counter complete. Without a dump, the shard has no keys. */
+  restore(dump: CounterDump = [0, 0, 0, 0, 0, 0]): this {
+    const unlogged = this.#unlogged;
+    [this.keys, this.bytes, this.expiring, this.#withExpiringFields, unlogged.keys, unlogged.untilMs] = dump;
+    this.#earliestMs = 0;
+    this.isComplete = true;
+    return this;
   }
 
   /** The number of stored keys that have expired at this time. */
@@ -87,24 +125,19 @@ export class KeyCounter {
     return expired;
   }
 
-  #scanKeys(logMs: number, budget: CountBudget): CountState {
-    if (budget.entries <= 0) return "paused";
+  #scanKeys(budget: CountBudget): void {
     const [gte, lt] = this.#engineKeys.keyspaceSpan(this.#shard, this.#keyspace);
     const from = this.#lastKey === undefined ? { gte } : { gt: this.#engineKey(this.#lastKey).slice() };
     const prefixBytes = prefixBytesOf(this.#keyspace);
-    using entry = this.#buffer
-      .reader()
-      .iterate({ ...from, lt, now: logMs, deletedKeysMax: DELETED_KEYS_MAX });
+    using entry = this.#buffer.reader().iterate({ ...from, lt, deletedKeysMax: DELETED_KEYS_MAX });
     while (entry.next()) {
-      if (expiresUnlogged(entry)) return "needsScan";
       this.#lastKey = entry.keyBytes.slice(entry.keyStart + prefixBytes, entry.keyEnd);
       this.change(this.#lastKey, entry, 1);
-      if (!spend(budget, entry)) return "paused";
+      if (!spend(budget, entry)) return;
     }
-    if (entry.isInterrupted) return "paused";
+    if (entry.isInterrupted) return;
     if (entry.shouldYield) budget.entries = 0;
     this.isComplete = true;
-    return "done";
   }
 
   #scanRows(untilMs: number, budget: CountBudget): CountState {
@@ -147,7 +180,7 @@ function expiresUnlogged({ revision, expiresAt }: StoredEntry): boolean {
 }
 
 /** Charges the current entry. Returns whether the step may continue. */
-function spend(budget: CountBudget, entry: EngineIterator): boolean {
+export function spend(budget: CountBudget, entry: EngineIterator): boolean {
   budget.entries -= 1 + (entry.valueEnd - entry.valueStart) / BYTES_PER_ENTRY;
   return budget.entries > 0 && entry.shouldYield !== true;
 }

@@ -70,7 +70,7 @@ test("counters match a scan, while writes and expiry interleave with their steps
     });
     if (random.below(30) === 0) expire();
     apply();
-    if (random.below(100) === 0) data.counters.clear();
+    if (random.below(100) === 0) data.counters.restore();
     const { nowMs } = clock;
     const budget = { entries: 1 + random.below(3) };
     if (data.counters.use(SHARD, undefined).advance(nowMs, nowMs + random.below(20), budget) !== "done")

@@ -3,24 +3,28 @@ import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import type { StoredEntry } from "../../storage/engine.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, partsOf, shardOfEngineKey } from "./engine-keys.ts";
-import { KeyCounter } from "./key-counter.ts";
-import { positionOf } from "./positions.ts";
+import { type CounterDump, KeyCounter } from "./key-counter.ts";
+import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
 
 /** A counter makes each write look up the value that it replaces. So it is dropped after this much log time without a use. */
 export const UNUSED_MS_MAX = 10 * 60_000;
 
-interface KeptCounter {
-  readonly counter: KeyCounter;
-  /** The log time of the first entry after its last use. The log time of an idle group is too old to date the use itself. */
-  usedAtMs: number | undefined;
-}
+/** For each position, its counter. */
+export type CountersDump = readonly (readonly [position: number, ...CounterDump])[];
 
-/** The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). They are neither stored nor replicated. */
+/**
+ * The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). Those of keyspaces with a size limit are kept for
+ * good, and are part of the group's stored state. The others are temporary.
+ */
 export class KeyCounters {
+  /** Changes whenever a counter is removed or replaced. */
+  version = 0;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
   /** By position. */
-  readonly #kept = new Map<number, KeptCounter>();
+  readonly #counters = new Map<number, KeyCounter>();
+  /** For the temporary ones: the log time of the first entry after their last use. The log time of an idle group is too old to date the use itself. */
+  readonly #usedAtMs = new Map<number, number | undefined>();
 
   constructor(keys: EngineKeys, buffer: ApplyBuffer) {
     this.#keys = keys;
@@ -28,18 +32,31 @@ export class KeyCounters {
   }
 
   get isEmpty(): boolean {
-    return this.#kept.size === 0;
+    return this.#counters.size === 0;
   }
 
   find(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter | undefined {
-    return this.isEmpty ? undefined : this.#kept.get(positionOf(shard, keyspace))?.counter;
+    return this.isEmpty ? undefined : this.#counters.get(positionOf(shard, keyspace));
   }
 
   /** Starts the counter if there is none, and keeps it for `UNUSED_MS_MAX`. */
   use(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
-    const counter = this.find(shard, keyspace) ?? new KeyCounter(shard, keyspace, this.#keys, this.#buffer);
-    this.#kept.set(positionOf(shard, keyspace), { counter, usedAtMs: undefined });
-    return counter;
+    const position = positionOf(shard, keyspace);
+    if (!this.#isKept(position)) this.#usedAtMs.set(position, undefined);
+    return this.#counters.get(position) ?? this.#create(position);
+  }
+
+  /** Starts the counter if there is none, and keeps it until `release`. */
+  keep(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
+    const position = positionOf(shard, keyspace);
+    this.#usedAtMs.delete(position);
+    return this.#counters.get(position) ?? this.#create(position);
+  }
+
+  /** Makes the kept counters of the positions that match temporary. */
+  release(matches: (position: number) => boolean): void {
+    for (const position of this.#counters.keys())
+      if (this.#isKept(position) && matches(position)) this.#usedAtMs.set(position, undefined);
   }
 
   /** Whether `beforeWrite` will look up the key. */
@@ -58,23 +75,57 @@ export class KeyCounters {
 
   /** To be called for each log entry, with its time. */
   dropUnused(logMs: number): void {
-    if (this.isEmpty) return;
-    for (const [position, kept] of this.#kept) {
-      kept.usedAtMs ??= logMs;
-      if (logMs - kept.usedAtMs > UNUSED_MS_MAX) this.#kept.delete(position);
+    if (this.#usedAtMs.size === 0) return;
+    for (const [position, usedAtMs] of this.#usedAtMs) {
+      if (usedAtMs === undefined) this.#usedAtMs.set(position, logMs);
+      else if (logMs - usedAtMs > UNUSED_MS_MAX) this.#remove(position);
     }
   }
 
-  /** Removes the counters of the positions that match, and gives them to `heir` if there is one. */
-  remove(matches: (position: number) => boolean, heir?: KeyCounters): void {
-    for (const [position, kept] of this.#kept) {
+  /** All keys of the positions that match were deleted. */
+  emptied(matches: (position: number) => boolean): void {
+    for (const position of [...this.#counters.keys()].filter(matches)) {
+      const isKept = this.#isKept(position);
+      this.#remove(position);
+      if (isKept) this.#create(position).restore();
+    }
+  }
+
+  /** Gives the counters of the positions that match to `heir`. */
+  move(matches: (position: number) => boolean, heir: KeyCounters): void {
+    for (const [position, counter] of this.#counters) {
       if (!matches(position)) continue;
-      this.#kept.delete(position);
-      if (heir !== undefined) heir.#kept.set(position, kept);
+      heir.#counters.set(position, counter);
+      if (!this.#isKept(position)) heir.#usedAtMs.set(position, this.#usedAtMs.get(position));
+      this.#remove(position);
     }
   }
 
-  clear(): void {
-    this.#kept.clear();
+  dump(): CountersDump {
+    return [...this.#counters].flatMap(([position, counter]) =>
+      counter.isComplete && this.#isKept(position) ? [[position, ...counter.dump()] as const] : [],
+    );
+  }
+
+  /** Replaces all counters. */
+  restore(dump: CountersDump = []): void {
+    for (const position of this.#counters.keys()) this.#remove(position);
+    for (const [position, ...counter] of dump) this.#create(position).restore(counter);
+  }
+
+  #isKept(position: number): boolean {
+    return this.#counters.has(position) && !this.#usedAtMs.has(position);
+  }
+
+  #create(position: number): KeyCounter {
+    const counter = new KeyCounter(shardAt(position), keyspaceAt(position), this.#keys, this.#buffer);
+    this.#counters.set(position, counter);
+    return counter;
+  }
+
+  #remove(position: number): void {
+    this.#counters.delete(position);
+    this.#usedAtMs.delete(position);
+    this.version++;
   }
 }

@@ -29,6 +29,7 @@ import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
 import { LegacyReplay } from "../legacy/legacy-replay.ts";
+import type { RecentReads } from "../limits/recent-reads.ts";
 import { CommitRecords } from "../locks/commit-records.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import { type LocksDump, NO_LOCKS } from "../locks/locks-dump.ts";
@@ -51,6 +52,7 @@ export interface MachineOptions {
   readonly replicaId?: string;
   readonly effectsReader?: EffectsReader;
   readonly waiters?: WriteListener;
+  readonly reads?: RecentReads;
   /** Sends overdue heartbeats from within a large entry. */
   readonly keepAlive?: () => void;
 }
@@ -78,6 +80,7 @@ export class KeyValueMachine implements StateMachine {
     this.data = data;
     this.sessions = sessions;
     this.#options = options;
+    data.reads = options.reads;
   }
 
   static create(
@@ -144,7 +147,7 @@ export class KeyValueMachine implements StateMachine {
             `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
           );
         // The command may write a key that expires without a mutation.
-        data.counters.clear();
+        data.counters.restore();
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
         this.#applyMutations(mutations, 0, timeMs, isOwn);
@@ -186,6 +189,7 @@ export class KeyValueMachine implements StateMachine {
       isPinned: this.#isPinned,
       withDependents: [...withDependents],
       activeRestore: this.activeRestore,
+      counters: this.data.counters.dump(),
     });
   }
 
@@ -217,11 +221,12 @@ export class KeyValueMachine implements StateMachine {
       withDependents,
       activeRestore,
       locks = NO_LOCKS,
+      counters,
     } = decodeDump(dump);
     const { data } = this;
     // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
     data.writeBack();
-    data.counters.clear();
+    data.counters.restore(counters);
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);

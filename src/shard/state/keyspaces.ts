@@ -7,7 +7,7 @@
  * its log (`keyspace-gate.ts`).
  */
 
-import { quorumSettingsSchema } from "../../../protocol/client/keyspaces.ts";
+import { quorumSettingsSchema, type SizeLimit, sizeLimitSchema } from "../../../protocol/client/keyspaces.ts";
 import { DEFAULT_KEYSPACE, isKeyspaceName, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { KEYSPACES_MAX } from "../../../protocol/limits.ts";
 import type { KeepKeyspaces } from "../../../protocol/log/log-command.ts";
@@ -38,6 +38,7 @@ export interface KeyspaceMetadata {
   readonly drops: number;
   /** The existing keyspaces by id, without `default`. */
   readonly live: readonly KeyspaceFact[];
+  readonly defaultLimit?: SizeLimit | undefined;
 }
 
 export type KeyspaceCommand =
@@ -52,7 +53,13 @@ export type KeyspaceCommand =
     }
   /** No effect if the keyspace does not exist. */
   | { readonly kind: "dropKeyspace"; readonly id: KeyspaceId }
-  /** The same, and if it is not leaderless. */
+  /** The same, and if it is leaderless. Without `id`, it is the default keyspace. */
+  | {
+      readonly kind: "limitKeyspace";
+      readonly id?: KeyspaceId | undefined;
+      readonly limit?: SizeLimit | undefined;
+    }
+  /** No effect if the keyspace does not exist, or is not leaderless. */
   | {
       readonly kind: "changeKeyspace";
       readonly id: KeyspaceId;
@@ -75,9 +82,11 @@ export const keyspaceMetadataSchema: Schema<KeyspaceMetadata> = record<KeyspaceM
       mode: oneOf("raft", "quorum"),
       quorum: optional(quorumSettingsSchema),
       colocated: optional(boolean),
+      limit: optional(sizeLimitSchema),
       token: count,
     }),
   ),
+  defaultLimit: optional(sizeLimitSchema),
 });
 
 /** Why a keyspace with this name can't be created, or `undefined`. */
@@ -104,7 +113,7 @@ export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceComman
       quorum === undefined
         ? { id: next, name, mode: "raft", token, ...(colocated ? { colocated } : {}) }
         : { id: next, name, mode: "quorum", quorum, token };
-    return { version: version + 1, next: keyspaceId(next + 1), drops, live: [...live, fact] };
+    return { ...metadata, version: version + 1, next: keyspaceId(next + 1), live: [...live, fact] };
   }
   if (command.kind === "changeKeyspace") {
     const { id, read, write } = command;
@@ -112,12 +121,21 @@ export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceComman
     const { quorum } = live[at] ?? {};
     if (quorum === undefined || (quorum.read === read && quorum.write === write)) return metadata;
     const changed = live.with(at, { ...live[at]!, quorum: { ...quorum, read, write } });
-    return { version: version + 1, next, drops, live: changed };
+    return { ...metadata, version: version + 1, live: changed };
+  }
+  if (command.kind === "limitKeyspace") {
+    const { id, limit } = command;
+    const { defaultLimit: _, ...others } = metadata;
+    if (id === undefined) return { ...others, version: version + 1, ...(limit && { defaultLimit: limit }) };
+    const at = live.findIndex((keyspace) => keyspace.id === id && keyspace.mode === "raft");
+    if (at < 0) return metadata;
+    const { limit: __, ...fact } = live[at]!;
+    return { ...metadata, version: version + 1, live: live.with(at, { ...fact, ...(limit && { limit }) }) };
   }
   const left = live.filter(({ id }) => id !== command.id);
   return left.length === live.length
     ? metadata
-    : { version: version + 1, next, drops: drops + 1, live: left };
+    : { ...metadata, version: version + 1, drops: drops + 1, live: left };
 }
 
 /** The command that tells a shard of all drops. */

@@ -1,8 +1,9 @@
 /** The state of a `KeyValueMachine` outside of the engine's keys, as a group's meta and its snapshots hold it. */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { boolean, list, whole } from "../../../protocol/schema.ts";
+import { boolean, list, record, whole } from "../../../protocol/schema.ts";
 import { type LocksDump, locksDumpSchema } from "../locks/locks-dump.ts";
+import type { CountersDump } from "./key-counters.ts";
 import type { GroupRestore } from "./restore-state.ts";
 
 export interface MachineDump {
@@ -17,11 +18,22 @@ export interface MachineDump {
   readonly activeRestore?: GroupRestore | undefined;
   /** `undefined`: the group has never heard of a coordinator. */
   readonly locks?: LocksDump | undefined;
+  /** Of the keyspaces with a size limit. */
+  readonly counters?: CountersDump | undefined;
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
+const COUNTER_ITEMS = 7;
+/** Later additions are a map at the end. */
+const additionsSchema = record({
+  counters: list((row, path) => {
+    const items = list(count)(row, path);
+    if (items.length !== COUNTER_ITEMS) throw new ProtocolError("BAD_REQUEST", "malformed counter");
+    return items as CountersDump[number];
+  }),
+});
 
-/** Versions below feature level 3 expect three items, and those below level 4 no locks. */
+/** Versions below feature level 3 expect three items, those below level 4 no locks, and those below level 5 no counters. */
 export function encodeDump({
   sessions,
   latestDeadlineMs,
@@ -31,6 +43,7 @@ export function encodeDump({
   withDependents,
   activeRestore,
   locks,
+  counters = [],
 }: MachineDump): unknown {
   const legacy = [sessions[0], latestDeadlineMs, keyspaces];
   const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
@@ -44,11 +57,18 @@ export function encodeDump({
         withDependents,
         ...restore,
         ...(locks ? [locks] : []),
+        ...(counters.length > 0 ? [{ counters }] : []),
       ];
 }
 
 /** Throws `ProtocolError` (BAD_REQUEST). Does not validate the sessions and the keyspaces. */
 export function decodeDump(dump: unknown): MachineDump {
+  const last: unknown = Array.isArray(dump) && dump.length > 7 ? dump.at(-1) : undefined;
+  if (typeof last !== "object" || last === null || Array.isArray(last)) return decodeItems(dump);
+  return { ...decodeItems((dump as unknown[]).slice(0, -1)), ...additionsSchema(last, "the dump") };
+}
+
+function decodeItems(dump: unknown): MachineDump {
   if (!Array.isArray(dump) || ![3, 4, 6, 7, 8, 9, 10].includes(dump.length)) {
     throw new ProtocolError("BAD_REQUEST", "malformed dump");
   }

@@ -26,7 +26,8 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { removalBudget } from "../../data/hash.ts";
-import { type DataWrite, executeWrite } from "../../data/requests.ts";
+import { EVICTED } from "../../data/key-events.ts";
+import { type DataWrite, executeWrite, mayAddData } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
@@ -35,6 +36,8 @@ import { failureResponse } from "../../net/request-failure.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import type { KeyLayout } from "../group-scope.ts";
+import type { Choice } from "../limits/eviction.ts";
+import type { GroupLimits } from "../limits/group-limits.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { type OpenEntry, Participant } from "../locks/participant.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
@@ -67,6 +70,7 @@ export interface ExecutorDependencies {
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
+  readonly limits?: GroupLimits | undefined;
   readonly log: Pick<Log, "error">;
 }
 
@@ -176,6 +180,11 @@ export class Executor implements EntryBuilder {
     transaction.beginRequest(home, request, this.#revision + 1, this.#deps.layout);
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
+    const limited = this.#deps.limits?.of(request.keyspace);
+    if (limited !== undefined) {
+      transaction.roomBytes = limited.roomBytes;
+      if (limited.isFull) transaction.onRefusal = () => this.#deps.limits!.settings.refused(request.keyspace);
+    }
     let response: WriteResponse;
     try {
       response =
@@ -263,6 +272,30 @@ export class Executor implements EntryBuilder {
     }
   }
 
+  /** Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes that it frees. */
+  evict({ limited, victims }: Choice, batch: CommandBatch): number {
+    const { data } = this.#deps.machine;
+    const { keyspace } = limited.part;
+    const transaction = this.#transaction;
+    let bytes = 0;
+    for (const [shard, ofShard] of Map.groupBy(victims, ({ shard }) => shard)) {
+      if (this.#restore.current !== undefined || hasImportMark(this.#overlay, shard)) continue;
+      transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+      for (const victim of ofShard) {
+        const { key } = victim;
+        const entry = this.locks.hasKey(shard, keyspace, key) ? undefined : transaction.get(key);
+        if (entry === undefined || data.lastUse(shard, keyspace, key, entry.revision) !== victim.lastUse)
+          continue;
+        transaction.delete(key, EVICTED);
+        bytes += victim.bytes;
+        this.#deps.limits!.settings.evicted(keyspace);
+      }
+      this.#log(NO_SESSION, TRUE, batch);
+      this.#announce();
+    }
+    return bytes;
+  }
+
   endEntry(index: LogIndex | undefined): void {
     if (index === undefined) this.#pendingBytes -= this.#entries.pop()!.bytes;
     else this.#entries.at(-1)!.index = index;
@@ -322,7 +355,7 @@ export class Executor implements EntryBuilder {
   }
 
   #executeBatchWrite(request: BatchWrite, batch: CommandBatch): WriteResponse {
-    const { machine, runner, log } = this.#deps;
+    const { machine, runner, log, limits } = this.#deps;
     // A restore counts its mutations by the group's revision, which a commit would raise.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
@@ -330,7 +363,13 @@ export class Executor implements EntryBuilder {
     // At revision 0, the group would store its state in an older format that has no room for locks. An empty record raises the revision.
     if (machine.data.revision === 0) this.#add(batch, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, batch);
-    this.#participant ??= new Participant({ machine, overlay: this.#overlay, waiters: runner.waiters, log });
+    this.#participant ??= new Participant({
+      machine,
+      overlay: this.#overlay,
+      waiters: runner.waiters,
+      log,
+      limits,
+    });
     const entry = this.#openEntry(batch);
     // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release the locks without the
     // transaction's mutations.
@@ -393,6 +432,8 @@ export class Executor implements EntryBuilder {
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
     if (mutations.length > 0 || isRemembered) this.#add(batch, revision, completion, mutations);
     else this.#revision = revision;
+    if (mutations.length > 0)
+      this.#deps.limits?.of(transaction.keyspace)?.executed(revision, transaction.addedBytes);
     this.#unannounced = mutations;
   }
 
@@ -441,6 +482,7 @@ export class Executor implements EntryBuilder {
 
   #runNative(request: DataWrite): WriteResponse {
     const transaction = this.#transaction;
+    if (transaction.onRefusal !== undefined && mayAddData(request)) transaction.expectRoom();
     transaction.scope.allowMisses(true);
     try {
       // Transactions and batches can read many large values, so their work is limited. The other writes of the binary protocol use one key.

@@ -1,10 +1,11 @@
 import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
-import type { Term } from "../../../protocol/ids.ts";
+import type { KeyspaceId, Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
 import type { WriteRequest } from "../../../protocol/messages.ts";
+import { mayAddData } from "../../data/requests.ts";
 
 /** What the write queue of a group takes. */
 export type GroupWrite = WriteRequest | BatchWrite;
@@ -49,6 +50,13 @@ export function isUrgent(request: GroupWrite): boolean {
     // The executor reports a malformed call.
     return true;
   }
+}
+
+/** The keyspaces to which a write may add data, unless it must never wait. */
+export function keyspacesOf(write: GroupWrite): readonly (KeyspaceId | undefined)[] {
+  if (write.kind === "lockKeys") return [...new Set(write.needs.map(({ keyspace }) => keyspace))];
+  if (isBatchWrite(write) || write.kind === "restoreData" || write.kind === "openSession") return [];
+  return (write.kind === "call" ? !isUrgent(write) : mayAddData(write)) ? [write.keyspace] : [];
 }
 
 export function isBatchWrite(write: { readonly kind: string }): write is BatchWrite {

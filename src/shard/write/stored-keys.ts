@@ -7,5 +7,6 @@ export interface StoredKeys
     "shards" | "revision" | "keptPages" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
+  readonly touch?: GroupData["touch"];
   readonly counters?: Pick<GroupData["counters"], "find"> | undefined;
 }

@@ -17,6 +17,8 @@ import { MISSED_RUNS_MAX, ON_DISK } from "../disk/parked.ts";
 import { ParkedWrites } from "../disk/parked-writes.ts";
 import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
+import { Eviction } from "../limits/eviction.ts";
+import type { LimitedKeyspace } from "../limits/limited-keyspace.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
@@ -24,12 +26,21 @@ import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
 import { type EntryBuilder, mustRunAgain } from "./executor.ts";
-import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent } from "./group-write.ts";
+import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent, keyspacesOf } from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "clock" | "buffers" | "stats" | "limits" | "executor" | "legacy" | "budget" | "disk" | "pacer"
+  | "clock"
+  | "buffers"
+  | "stats"
+  | "limits"
+  | "executor"
+  | "legacy"
+  | "budget"
+  | "disk"
+  | "pacer"
+  | "sizeLimits"
 >;
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
@@ -66,6 +77,10 @@ const HELD_TOO_LONG = errorResponse(
   "UNAVAILABLE",
   "the leader's disk is behind with its compactions, and did not take the write in time; nothing was done",
 );
+const NO_ROOM = errorResponse(
+  "UNAVAILABLE",
+  "the keyspace is above its size limit, and eviction did not make room in time; nothing was done",
+);
 const LEADERSHIP_LOST = errorResponse(
   "TIMEOUT",
   "the leader lost its leadership before a majority confirmed this write; it may have happened or may still happen",
@@ -93,6 +108,7 @@ export class WriteQueue {
   readonly #parked: ParkedWrites<QueuedWrite>;
   #arrivals = 0;
   readonly #expiry: PrefetchingWork;
+  readonly #eviction: Eviction | undefined;
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /**
@@ -112,6 +128,7 @@ export class WriteQueue {
   constructor(deps: Dependencies, core: RaftCore, state: State, wake: () => void) {
     this.#parked = new ParkedWrites(wake);
     this.#expiry = new PrefetchingWork(deps.disk, wake);
+    this.#eviction = deps.sizeLimits && new Eviction(deps.sizeLimits, deps.disk, wake);
     this.#deps = deps;
     this.#core = core;
     this.#state = state;
@@ -266,6 +283,36 @@ export class WriteQueue {
     return executor.nextDeadline <= timeMs;
   }
 
+  /** Whether `proposeEviction` has work. Only on the leader. */
+  get mustEvict(): boolean {
+    if (this.#eviction === undefined || this.#deps.sizeLimits!.isEmpty || !this.#core.acceptsProposals)
+      return false;
+    this.#followTerm();
+    return this.#state.index >= this.#barrier && !this.#deps.executor!.isFull && this.#eviction.isDue;
+  }
+
+  /** Does a step towards the next eviction, and proposes it once its keys are chosen. */
+  proposeEviction(): void {
+    const choice = this.#eviction!.next();
+    if (choice === undefined) return;
+    const executor = this.#deps.executor!;
+    const { timeMs, wallMs } = this;
+    executor.beginEntry(timeMs, wallMs);
+    const bytes = executor.evict(choice, this.#batch);
+    if (bytes === 0) executor.endEntry(undefined);
+    const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
+    this.#eviction!.proposed(
+      choice,
+      bytes === 0 ? undefined : this.#proposeEntry(executor, timeMs, startedMs, []),
+      bytes,
+    );
+  }
+
+  /** To be called with every tick, also while the replica is idle. */
+  tickEviction(): void {
+    this.#eviction?.tick(this.#state.index);
+  }
+
   /**
    * Proposes an entry with one command, or with none if only its header matters. Bytes are a command of the system group. Returns the
    * entry's index; `undefined`: this node does not lead or is handing over.
@@ -316,6 +363,7 @@ export class WriteQueue {
     this.#followTerm();
     this.#deps.executor?.applied(this.#state.index);
     this.#deps.legacy?.applied(this.#state.index);
+    this.#eviction?.applied(this.#state.index);
   }
 
   /** Fails the writes that arrived before `startedBeforeMs`. Those in the log may still be applied. */
@@ -325,7 +373,8 @@ export class WriteQueue {
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
     // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of that key would come first.
-    this.#reply(this.#parked.takeOlder(startedBeforeMs), ON_DISK);
+    for (const write of this.#parked.takeOlder(startedBeforeMs))
+      this.#reply([write], this.#lacksRoom(write.request) === undefined ? ON_DISK : NO_ROOM);
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
@@ -355,6 +404,7 @@ export class WriteQueue {
     this.#expiryIndex = INDEX_ZERO;
     this.#resumeLocked(0);
     this.#deps.executor?.reset();
+    this.#eviction?.reset();
     this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
   }
 
@@ -386,7 +436,7 @@ export class WriteQueue {
   /** `next`: the position of the following write in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
-    let wait = this.#parked.waitBefore(write);
+    let wait = this.#parked.waitBefore(write) ?? this.#lacksRoom(request)?.waitForRoom();
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
     else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
@@ -402,6 +452,15 @@ export class WriteQueue {
       // Store a copy, because the write may return to the queue while the original is still in it.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
+  }
+
+  /** The keyspace for whose eviction or pending writes the request must wait. */
+  #lacksRoom(request: GroupWrite): LimitedKeyspace | undefined {
+    const limits = this.#deps.sizeLimits;
+    if (limits === undefined || limits.isEmpty) return undefined;
+    return keyspacesOf(request)
+      .map((keyspace) => limits.of(keyspace))
+      .find((limited) => limited !== undefined && limited.roomBytes <= 0);
   }
 
   #unpark(writes: readonly QueuedWrite[]): void {

@@ -7,7 +7,7 @@ import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
-import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import { DataError, keyspaceFull, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
 import {
@@ -58,6 +58,10 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
+  /** To be set after `begin` if the keyspace is full. `expectRoom` calls it before it throws. */
+  onRefusal: (() => void) | undefined;
+  /** To be set after `begin` if the keyspace has a size limit. A pipeline ends once `addedBytes` reaches it. */
+  roomBytes = Number.POSITIVE_INFINITY;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;
   readonly #kept: KeptCollections;
@@ -121,6 +125,8 @@ export class WriteTransaction implements Transaction {
   ): void {
     this.keyspace = keyspace;
     this.#revision = revision;
+    this.onRefusal = undefined;
+    this.roomBytes = Number.POSITIVE_INFINITY;
     this.#newIds = 0;
     this.#writtenPages = undefined;
     this.scope.begin(home, keyspace, layout);
@@ -167,8 +173,14 @@ export class WriteTransaction implements Transaction {
     return this.#savedEditedBytes + this.#editedBytes + this.#pageBytes;
   }
 
+  /** About the most bytes by which the transaction makes its keyspace grow. */
+  get addedBytes(): number {
+    return this.#savedLoggedBytes + this.#loggedBytes + this.editedBytes;
+  }
+
   get isFull(): boolean {
     return (
+      this.addedBytes >= this.roomBytes ||
       this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes >= FULL_LOGGED_BYTES ||
       this.editedBytes >= FULL_EDITED_BYTES
     );
@@ -178,6 +190,16 @@ export class WriteTransaction implements Transaction {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
     this.work.charge(bytesOf(entry));
     return entry === undefined || hasExpired(endOf(entry), this.nowMs) ? undefined : entry;
+  }
+
+  touch(key: Uint8Array): void {
+    this.#data.touch?.(this.scope.shardOf(key), this.keyspace, key);
+  }
+
+  expectRoom(): void {
+    if (this.onRefusal === undefined) return;
+    this.onRefusal();
+    throw keyspaceFull();
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {

@@ -329,6 +329,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     write: fc.constantFrom("one" as const, "quorum" as const, "all" as const, 2),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("limitKeyspace" as const),
+    id: keyspace,
+    bytes: wholeNumber,
+    whenFull: fc.constantFrom("refuse" as const, "evict" as const, "evict-expiring" as const),
+    forwarded: fc.boolean(),
+  }),
   fc.record({ kind: fc.constant("repair" as const), shard, sinceMs: optional(wholeNumber) }),
   fc.record({ kind: fc.constant("listKeyspaces" as const), consistency, forwarded: fc.boolean() }),
   fc.record({ kind: fc.constant("authenticate" as const), user: fc.string(), password: key }),

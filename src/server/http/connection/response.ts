@@ -33,6 +33,7 @@ export const STATUS_TEXTS = {
   500: "Internal Server Error",
   503: "Service Unavailable",
   504: "Gateway Timeout",
+  507: "Insufficient Storage",
 } as const;
 
 export interface Framing {

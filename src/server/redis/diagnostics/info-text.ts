@@ -181,7 +181,7 @@ function allSections(
         ["instantaneous_output_kbps", (rates.sentBytes / 1024).toFixed(2)],
         ["rejected_connections", times.rejectedConnections],
         ["expired_keys", server.keyEvents.expiredKeys],
-        ["evicted_keys", 0],
+        ["evicted_keys", server.keyEvents.evictedKeys],
         ["keyspace_hits", times.hits],
         ["keyspace_misses", times.misses],
         ["pubsub_channels", subscriptions.size("channels")],

@@ -2,8 +2,10 @@
  * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in `IGNORED_SETTINGS`
  * keep what was set until the node stops. Those that depend on how the node was started can't be changed.
  */
+
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Log } from "../../../env/env.ts";
+import { SIZE_UNITS } from "../../../lib/size-units.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { DATABASES } from "../databases/databases.ts";
@@ -45,6 +47,10 @@ export class Settings {
   constructor(server: SettingsDependencies) {
     this.#server = server;
     for (const [alias, name] of Object.entries(ALIASES)) this.#free.set(alias, this.#free.get(name)!);
+  }
+
+  get hasMaxmemory(): boolean {
+    return this.#free.get("maxmemory")!.value !== "0";
   }
 
   /** Names and values, sorted by name. */
@@ -98,7 +104,7 @@ export class Settings {
     if (value !== setting.value && !setting.hasWarned) {
       setting.hasWarned = true;
       const reason = name.startsWith("maxmemory")
-        ? "Flotilla never evicts keys, so give cached keys an expiry time"
+        ? "to limit a cache, run flotilla keyspace change <database> --max-size <size> --when-full evict"
         : "it is accepted only for compatibility with Redis";
       this.#server.log.warn(`CONFIG SET ${name} has no effect: ${reason}`);
     }
@@ -161,20 +167,9 @@ function eventsIn(letters: string): string | { readonly fault: string } {
   return [...found, ...[..."KEm"].filter(has)].join("");
 }
 
-const UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  b: 1,
-  k: 1000,
-  kb: 1024,
-  m: 1_000_000,
-  mb: 1024 ** 2,
-  g: 1_000_000_000,
-  gb: 1024 ** 3,
-};
-
 /** The bytes that a size like `100mb` stands for. */
 function bytesOf(size: string): string | undefined {
   const [, number, unit] = /^(\d{1,12})([a-z]*)$/i.exec(size) ?? [];
-  const factor = UNITS[unit?.toLowerCase() ?? "none"];
+  const factor = SIZE_UNITS[unit?.toLowerCase() ?? "none"];
   return factor === undefined ? undefined : String(Number(number) * factor);
 }

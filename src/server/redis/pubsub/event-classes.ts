@@ -12,6 +12,7 @@ const CLASSES: Readonly<Record<string, string>> = {
     "xadd xdel xgroup-create xgroup-createconsumer xgroup-delconsumer xgroup-destroy xgroup-setid " +
     "xsetid xtrim",
   x: "expired",
+  e: "evicted",
   m: "keymiss",
   n: "new",
 };

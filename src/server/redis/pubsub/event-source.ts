@@ -50,6 +50,7 @@ export class EventSource implements KeyObserver {
   wantsNewKeys = false;
   wantsMisses = false;
   expiredKeys = 0;
+  evictedKeys = 0;
   readonly #clock: Clock;
   readonly #local = new Set<LocalReader>();
   readonly #remote: OtherFeeds<Wish & { readonly isLegacy: boolean }>;

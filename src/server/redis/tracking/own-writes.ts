@@ -115,7 +115,7 @@ export class OwnWrites {
 
   #isOwn(held: HeldChange): boolean {
     const { key, change } = held;
-    if (change.name === "expired" || change.name === "hexpired") return false;
+    if (["expired", "hexpired", "evicted"].includes(change.name)) return false;
     const record = `${change.shard} ${change.revision}`;
     const order = this.#records.get(record) ?? this.#olderRecords.get(record);
     if (order === undefined) return this.#isPredicted(held);

@@ -1,0 +1,118 @@
+/** The options that set the size limit of a keyspace, and the warnings about evictions. */
+
+import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
+import { type SizeLimit, WHEN_FULL } from "../../../protocol/client/keyspaces.ts";
+import { type Client, FlotillaError } from "../../client/client.ts";
+import { sumUsage } from "../../client/keyspace-usage.ts";
+import { bytes } from "../../health/figures.ts";
+import { marked, unevenNote } from "../../health/keyspace-sizes.ts";
+import { counted } from "../../lib/counted.ts";
+import { SIZE_UNITS } from "../../lib/size-units.ts";
+import { type CommandContext, type JobContext, type Options, UsageError } from "../command.ts";
+import { quoteIfNeeded } from "../quoting.ts";
+import type { Reply } from "../reply.ts";
+import { bytesOf, textOf } from "./arguments.ts";
+import { DECLINED, isConfirmed, refused } from "./consent.ts";
+
+/** What the options change. `bytes` of 0 removes the limit. */
+export type LimitChange = Partial<SizeLimit>;
+
+const UNITS = new Map(Object.entries({ ...SIZE_UNITS, t: 1000 ** 4, tb: 1024 ** 4 }));
+/** A smaller limit is more likely a missing unit. */
+const BYTES_MIN = 1024;
+
+/** `undefined`: the options set no limit. */
+export function limitChangeOf(options: Options): LimitChange | undefined {
+  const size = bytesOf(options.maxSize);
+  const policy = bytesOf(options.whenFull);
+  if (size === undefined && policy === undefined) return undefined;
+  const whenFull = WHEN_FULL.find((known) => known === textOf(policy)?.trim().toLowerCase());
+  if (policy !== undefined && whenFull === undefined)
+    throw new UsageError(`--when-full is ${quoteIfNeeded(policy)}: it must be ${WHEN_FULL.join(", ")}.`);
+  const count = size && parseSize(size);
+  if (count === 0 && whenFull !== undefined) throw new UsageError("--max-size none takes no --when-full.");
+  return { ...(count !== undefined && { bytes: count }), ...(whenFull && { whenFull }) };
+}
+
+function parseSize(given: Uint8Array): number {
+  const text = textOf(given)!.trim().toLowerCase();
+  if (text === "none") return 0;
+  const [, number, unit = "?"] = /^(\d{1,16}(?:\.\d*)?|\.\d+)\s*([a-z]*)$/.exec(text) ?? [];
+  const count = Math.round(Number(number) * (UNITS.get(unit.replace(/^([kmgt])ib?$/, "$1b")) ?? Number.NaN));
+  if (Number.isSafeInteger(count) && count >= BYTES_MIN) return count;
+  const wanted = count < BYTES_MIN ? "at least 1kb, or none" : "a size such as 512mb, 2GiB or 1.5g, or none";
+  throw new UsageError(`--max-size is ${quoteIfNeeded(given)}: it must be ${wanted}.`);
+}
+
+/** The sizes of the keyspaces; none if the user may not see them. */
+export async function usageOrNone(client: Client, needsEstimates = true): Promise<readonly KeyspaceUsage[]> {
+  try {
+    return needsEstimates ? await client.keyspaceUsage() : sumUsage(await client.status());
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    return [];
+  }
+}
+
+/** Asks before a limit evicts keys that exist. Returns the reply if the limit must not be set. */
+export async function objectionTo(
+  { client, warn, ask }: CommandContext,
+  { yes }: Options,
+  name: string,
+  limit: SizeLimit,
+): Promise<Reply | undefined> {
+  // DBSIZE starts exact counters. Without the permission for it, the estimate must do.
+  await (await client.keyspace(name)).command(["DBSIZE"]).catch(() => undefined);
+  const usage = (await usageOrNone(client)).find((usage) => usage.name === name);
+  const isExact = usage?.isEstimate === false;
+  const fits = usage === undefined || usage.peakBytes < limit.bytes;
+  if (limit.whenFull === "refuse") {
+    if (!fits)
+      warn(`warning: ${name} is above that limit${unevenNote(usage)}, so it will refuse writes at once`);
+    return undefined;
+  }
+  if (fits && isExact) return undefined;
+  const loss = fits
+    ? `the size of ${name} is not known exactly, so keys may be evicted at once`
+    : lossOf(usage, limit);
+  if (yes === undefined && ask === undefined)
+    return refused(`${loss}; nothing was changed: that takes --yes`);
+  warn(`warning: ${loss}`);
+  return yes !== undefined || (await isConfirmed(ask!, "Continue?")) ? undefined : DECLINED;
+}
+
+function lossOf(usage: KeyspaceUsage, { bytes: limit, whenFull }: SizeLimit): string {
+  // With uneven groups, the fullest one loses the largest share.
+  const share = 1 - limit / usage.peakBytes;
+  const note = unevenNote(usage);
+  const cause = note === "" ? `holds ${marked(usage, bytes(usage.bytes))}` : `is above that limit${note}`;
+  const amount = `${bytes(usage.bytes * share)} in ${counted(Math.ceil(usage.keys * share), "key")}`;
+  return `${usage.name} ${cause}, so ${whenFull === "evict" && note === "" ? "about" : "up to"} ${amount} would be evicted`;
+}
+
+/** Runs a job that loads data, and then warns of the keyspaces that are above their limits or have evicted keys meanwhile. */
+export async function withLimitWarnings<Result>(
+  { warn }: Pick<JobContext, "warn">,
+  client: Client,
+  load: () => Promise<Result>,
+): Promise<Result> {
+  const before = new Map((await usageOrNone(client, false)).map((usage) => [usage.name, usage]));
+  try {
+    return await load();
+  } finally {
+    for (const usage of await usageOrNone(client, false)) {
+      const { name, limit, peakBytes, evictedKeys, bytes: size } = usage;
+      const earlier = before.get(name);
+      const evicted = evictedKeys - (earlier?.evictedKeys ?? 0);
+      if (limit === undefined || (evicted <= 0 && (peakBytes < limit.bytes || size === earlier?.bytes)))
+        continue;
+      const effect =
+        limit.whenFull === "refuse"
+          ? "it refuses writes"
+          : `it evicts keys${evicted > 0 ? `, ${evicted} so far` : ""}`;
+      warn(
+        `warning: the data of keyspace ${name} exceeds its limit of ${bytes(limit.bytes)}${unevenNote(usage)}, so ${effect}`,
+      );
+    }
+  }
+}

@@ -1,0 +1,95 @@
+import type { LogIndex } from "../../../protocol/ids.ts";
+import type { DiskReads } from "../../storage/table/disk-reads.ts";
+import { prefetch } from "../disk/prefetch.ts";
+import { PrefetchingWork } from "../disk/prefetching-work.ts";
+import type { GroupLimits } from "./group-limits.ts";
+import type { LimitedKeyspace } from "./limited-keyspace.ts";
+import type { Victim } from "./victims.ts";
+
+export interface Choice {
+  readonly limited: LimitedKeyspace;
+  readonly victims: readonly Victim[];
+}
+
+/** A leader's evictions. One is pending at a time, because the counters show only applied entries. The keyspaces take turns. */
+export class Eviction {
+  readonly #limits: GroupLimits;
+  readonly #work: PrefetchingWork;
+  readonly #wake: () => void;
+  #choice: Choice | undefined;
+  #pending:
+    | { readonly limited: LimitedKeyspace; readonly index: LogIndex; readonly bytes: number }
+    | undefined;
+  /** The keyspaces in which nothing could be evicted since the last tick. */
+  readonly #resting = new Set<LimitedKeyspace>();
+  #turns = 0;
+
+  /** `wake` asks for another call of `next`. */
+  constructor(limits: GroupLimits, disk: DiskReads | undefined, wake: () => void) {
+    this.#limits = limits;
+    this.#wake = wake;
+    this.#work = new PrefetchingWork(disk, wake);
+  }
+
+  /** Whether `next` has work. */
+  get isDue(): boolean {
+    return (
+      !this.#limits.isEmpty && this.#pending === undefined && !this.#work.isWaiting && this.#due().length > 0
+    );
+  }
+
+  /** Does a short step. Returns the keys to evict once they are chosen and in memory. The caller must then call `proposed`. */
+  next(): Choice | undefined {
+    const due = this.#due();
+    if (this.#choice === undefined || !due.includes(this.#choice.limited)) {
+      const limited = due[this.#turns % due.length]!;
+      const victims = limited.chooseVictims();
+      this.#choice = victims && { limited, victims };
+    }
+    const choice = this.#choice;
+    if (choice === undefined) {
+      this.#wake();
+      return undefined;
+    }
+    const { data } = this.#limits;
+    const read = ({ shard, key }: Victim): Uint8Array | undefined =>
+      data.get(shard, choice.limited.part.keyspace, key)?.value;
+    if (!this.#work.mayStart(() => prefetch(data, choice.victims, read))) return undefined;
+    this.#choice = undefined;
+    this.#turns++;
+    return choice;
+  }
+
+  /** `index`: the entry that frees `bytes`; `undefined`: all victims were spared. */
+  proposed({ limited }: Choice, index: LogIndex | undefined, bytes: number): void {
+    if (index === undefined) this.#resting.add(limited);
+    else this.#pending = { limited, index, bytes };
+    limited.releaseWritesIfRoom();
+  }
+
+  applied(index: LogIndex): void {
+    if (this.#pending !== undefined && this.#pending.index <= index) {
+      const { limited, bytes } = this.#pending;
+      if (this.#limits.of(limited.part.keyspace) === limited) limited.evicted(bytes);
+      this.#pending = undefined;
+    }
+    for (const limited of this.#limits.all) limited.releaseWritesIfRoom();
+  }
+
+  tick(appliedIndex: LogIndex): void {
+    this.#resting.clear();
+    this.applied(appliedIndex);
+  }
+
+  /** The leadership has changed. */
+  reset(): void {
+    this.#choice = undefined;
+    this.#pending = undefined;
+    this.#limits.reset();
+  }
+
+  #due(): readonly LimitedKeyspace[] {
+    const due = [...this.#limits.all].filter((limited) => limited.mustEvict && !this.#resting.has(limited));
+    return due.length > 0 && this.#limits.settings.areCurrent() ? due : [];
+  }
+}

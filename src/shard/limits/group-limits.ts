@@ -1,0 +1,115 @@
+/**
+ * This folder keeps keyspaces within their size limits (`docs/internals/decisions/size-limits.md`). Each group enforces its share of a limit
+ * alone. Every replica counts the bytes, and the leader refuses writes or logs evictions.
+ *
+ * For example, a write takes an evicting keyspace above its budget:
+ *
+ * 1. The write is applied, and the counters show the excess (`limited-keyspace.ts`).
+ * 2. The leader samples keys at random places, and chooses those that were used least recently (`victims.ts`, `recent-reads.ts`).
+ * 3. It logs their deletion. Meanwhile, further writes may add a little more, and then wait.
+ */
+import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
+import { shardOfSlot } from "../../../protocol/slots.ts";
+import type { Random } from "../../lib/prng.ts";
+import type { KeyLayout } from "../group-scope.ts";
+import { COUNTED_ENTRIES_PER_STEP } from "../read/count-keys.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { keyspaceAt } from "../state/positions.ts";
+import { LimitedKeyspace } from "./limited-keyspace.ts";
+
+export type SizeLimits = ReadonlyMap<KeyspaceId | undefined, SizeLimit>;
+
+/** A leader evicts only while its copy of the cluster metadata is younger than this. */
+export const SETTINGS_AGE_MS_MAX = 2000;
+
+/** What the groups of a node share. */
+export interface LimitSettings {
+  /** A change replaces the map. */
+  readonly limits: () => SizeLimits;
+  /** Whether the node has heard from the system group lately. Otherwise an operator may have raised or removed a limit. */
+  readonly areCurrent: () => boolean;
+  readonly random: Random;
+  /** For statistics. */
+  readonly refused: (keyspace: KeyspaceId | undefined) => void;
+  readonly evicted: (keyspace: KeyspaceId | undefined) => void;
+}
+
+/** The shards of a keyspace among those of a group, and their share of it. */
+export function shareOf(
+  group: ShardRange,
+  keyspace: KeyspaceId | undefined,
+  { shards, slotOfKeyspace }: Pick<KeyLayout, "shards" | "slotOfKeyspace">,
+): { readonly shards: readonly ShardId[]; readonly share: number } {
+  const slot = keyspace && slotOfKeyspace(keyspace);
+  if (slot === undefined) return { shards: shardsIn(group), share: widthOf(group) / shards };
+  return { shards: [shardOfSlot(slot, shards)].filter((shard) => hasShard(group, shard)), share: 1 };
+}
+
+/** The keyspaces with a size limit in one replica. */
+export class GroupLimits {
+  readonly settings: LimitSettings;
+  readonly data: GroupData;
+  readonly #layout: KeyLayout;
+  #keyspaces = new Map<KeyspaceId | undefined, LimitedKeyspace>();
+  /** What `#keyspaces` was built from. */
+  #limits: SizeLimits | undefined;
+  #shards: ShardRange | undefined;
+
+  constructor(data: GroupData, layout: KeyLayout, settings: LimitSettings) {
+    this.data = data;
+    this.#layout = layout;
+    this.settings = settings;
+  }
+
+  get isEmpty(): boolean {
+    return this.#current().size === 0;
+  }
+
+  get all(): Iterable<LimitedKeyspace> {
+    return this.#current().values();
+  }
+
+  of(keyspace: KeyspaceId | undefined): LimitedKeyspace | undefined {
+    const keyspaces = this.#current();
+    return keyspaces.size === 0 ? undefined : keyspaces.get(keyspace);
+  }
+
+  /** Does a short step of the scans that count the keys of a newly limited keyspace. Returns whether more are needed. */
+  count(): boolean {
+    const budget = { entries: COUNTED_ENTRIES_PER_STEP };
+    for (const limited of this.all) if (!limited.count(budget)) return true;
+    return false;
+  }
+
+  /** Forgets the state of a leader. */
+  reset(): void {
+    this.#limits = undefined;
+    for (const limited of this.#keyspaces.values()) limited.releaseWrites();
+    this.#keyspaces.clear();
+  }
+
+  #current(): ReadonlyMap<KeyspaceId | undefined, LimitedKeyspace> {
+    const limits = this.settings.limits();
+    const data = this.data;
+    if (limits === this.#limits && data.shards === this.#shards) return this.#keyspaces;
+    const earlier = this.#keyspaces;
+    this.#keyspaces = new Map();
+    for (const [keyspace, { bytes, whenFull }] of limits) {
+      const { shards, share } = shareOf(data.shards, keyspace, this.#layout);
+      if (shards.length === 0) continue;
+      const part = { keyspace, shards, bytes: bytes * share, whenFull };
+      this.#keyspaces.set(
+        keyspace,
+        new LimitedKeyspace(data, part, this.settings.random, earlier.get(keyspace)),
+      );
+    }
+    [this.#limits, this.#shards] = [limits, data.shards];
+    for (const limited of earlier.values()) limited.releaseWrites();
+    data.counters.release((position) => !limits.has(keyspaceAt(position)));
+    // A small keyspace is counted before its next write.
+    this.count();
+    return this.#keyspaces;
+  }
+}

@@ -1,0 +1,140 @@
+import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { Random } from "../../lib/prng.ts";
+import type { Wait } from "../disk/parked.ts";
+import type { GroupData } from "../state/group-data.ts";
+import type { CountBudget, KeyCounter } from "../state/key-counter.ts";
+import { type Victim, Victims } from "./victims.ts";
+
+/** A group's part of a keyspace with a size limit. `bytes` is its budget. */
+export interface KeyspacePart extends SizeLimit {
+  readonly keyspace: KeyspaceId | undefined;
+  readonly shards: readonly ShardId[];
+}
+
+/** Eviction begins at the budget, and ends at this share of it. */
+const LOW_SHARE = 0.98;
+/** Writes wait while the applied and the pending ones may together exceed this share of the budget. */
+const HIGH_SHARE = 1.05;
+/** Far above the budget, writes may add this share of what is evicted. So they continue after a limit was lowered, and the size falls. */
+const REFILLED_SHARE = 0.5;
+
+/** The size of a group's part of a keyspace, and what the leader does about it. */
+export class LimitedKeyspace {
+  readonly part: KeyspacePart;
+  readonly #data: GroupData;
+  readonly #victims: Victims | undefined;
+  #counters: readonly KeyCounter[] = [];
+  #countersVersion = -1;
+  /** For the writes that are not applied: their revisions, and upper bounds of the bytes that they add. */
+  readonly #pending: { readonly revision: number; readonly bytes: number }[];
+  #pendingBytes: number;
+  /** The size up to which writes may fill the keyspace while it is far above its budget. */
+  #allowedBytes: number | undefined;
+  readonly #waiting = new Set<() => void>();
+
+  /** `earlier`: the same keyspace before a change of the limits or a split. */
+  constructor(data: GroupData, part: KeyspacePart, random: Random, earlier: LimitedKeyspace | undefined) {
+    this.part = part;
+    this.#data = data;
+    this.#victims = part.whenFull === "refuse" ? undefined : new Victims(data, part, random);
+    this.#pending = earlier === undefined ? [] : earlier.#pending;
+    this.#pendingBytes = earlier === undefined ? 0 : earlier.#pendingBytes;
+  }
+
+  /** The applied size. It is a lower bound until `count` has ended, so that too much is never evicted. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const counter of this.#currentCounters()) bytes += counter.bytes;
+    return bytes;
+  }
+
+  /** Whether writes that could add data are refused. */
+  get isFull(): boolean {
+    return (this.#victims?.isExhausted ?? true) && this.bytes >= this.part.bytes;
+  }
+
+  get mustEvict(): boolean {
+    return this.#victims !== undefined && this.bytes >= this.part.bytes;
+  }
+
+  /** How many bytes further writes may add before they must wait. A full keyspace lets all writes run, and refuses some of them. */
+  get roomBytes(): number {
+    if (this.isFull || !this.#isCounted) return Number.POSITIVE_INFINITY;
+    const ceiling = Math.max(HIGH_SHARE * this.part.bytes, this.#allowedBytes ?? 0);
+    return ceiling - this.bytes - this.#unappliedBytes();
+  }
+
+  /** Returns whether all keys are counted. */
+  count(budget: CountBudget): boolean {
+    return this.#currentCounters().every((counter) => counter.count(budget));
+  }
+
+  /** The leader has executed a write. */
+  executed(revision: number, bytes: number): void {
+    this.#pending.push({ revision, bytes });
+    this.#pendingBytes += bytes;
+  }
+
+  /** For a write that has found no room. It is over with the next `releaseWrites`. */
+  waitForRoom(): Wait {
+    let listener = (): void => {};
+    const end = (): void => listener();
+    this.#waiting.add(end);
+    return {
+      whenOver: (given) => {
+        listener = given;
+      },
+      cancel: () => void this.#waiting.delete(end),
+    };
+  }
+
+  releaseWrites(): void {
+    for (const end of this.#waiting) end();
+    this.#waiting.clear();
+  }
+
+  /** To be called after entries were applied, and with each tick. */
+  releaseWritesIfRoom(): void {
+    this.#unappliedBytes();
+    if (this.#victims?.isExhausted && !this.mustEvict) this.#victims.searchAgain();
+    if (this.#waiting.size > 0 && this.roomBytes > 0) this.releaseWrites();
+  }
+
+  /** See `Victims.choose`. */
+  chooseVictims(): readonly Victim[] | undefined {
+    const excess = this.bytes + this.#unappliedBytes() - LOW_SHARE * this.part.bytes;
+    const mayFree = this.bytes - (2 * LOW_SHARE - HIGH_SHARE) * this.part.bytes;
+    return this.#victims!.choose(this.#currentCounters(), Math.min(excess, mayFree));
+  }
+
+  /** An eviction of this many bytes was applied. */
+  evicted(bytes: number): void {
+    // Under `evict-expiring`, a refill could be for good.
+    if (!this.#isCounted || this.part.whenFull !== "evict") return;
+    const before = this.#allowedBytes ?? Number.POSITIVE_INFINITY;
+    this.#allowedBytes = Math.min(before - (1 - REFILLED_SHARE) * bytes, this.bytes + REFILLED_SHARE * bytes);
+  }
+
+  get #isCounted(): boolean {
+    return this.#currentCounters().every(({ isComplete }) => isComplete);
+  }
+
+  #unappliedBytes(): number {
+    const pending = this.#pending;
+    let applied = 0;
+    for (; applied < pending.length && pending[applied]!.revision <= this.#data.revision; applied++)
+      this.#pendingBytes -= pending[applied]!.bytes;
+    if (applied > 0) pending.splice(0, applied);
+    return this.#pendingBytes;
+  }
+
+  #currentCounters(): readonly KeyCounter[] {
+    const { counters } = this.#data;
+    if (counters.version !== this.#countersVersion) {
+      this.#counters = this.part.shards.map((shard) => counters.keep(shard, this.part.keyspace));
+      this.#countersVersion = counters.version;
+    }
+    return this.#counters;
+  }
+}

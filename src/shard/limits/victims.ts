@@ -1,0 +1,188 @@
+import type { ShardId } from "../../../protocol/ids.ts";
+import { isLockKey } from "../../../protocol/lock-keys.ts";
+import { storedBytesOf } from "../../data/collection-header.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
+import type { StoredEntry } from "../../storage/engine.ts";
+import { parseExpiryRow, prefixBytesOf, SECTIONS, type Section } from "../state/engine-keys.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { hasImportMark } from "../state/import-mark.ts";
+import { type CountBudget, type KeyCounter, spend } from "../state/key-counter.ts";
+import type { KeyspacePart } from "./limited-keyspace.ts";
+
+export interface Victim {
+  readonly shard: ShardId;
+  readonly key: Uint8Array;
+  readonly bytes: number;
+  /** The revision of its last read or write when it was sampled. A key that was used since is spared. */
+  readonly lastUse: number;
+}
+
+/** One of this many sampled keys is evicted. More samples hardly raise the hit ratio, and take most of the time of an eviction. */
+const SAMPLES_PER_VICTIM = 3;
+/** A run reads neighboring keys, because a seek costs as much as dozens of them. Neighbors often have one age, so a choice needs many runs. */
+const RUNS_PER_CHOICE = 16;
+const RUN_ENTRIES_MIN = 32;
+const RUN_ENTRIES_MAX = 256;
+/** A run has this share of the keys, within those bounds. */
+const RUN_SHARE = 1 / 256;
+const STEP_ENTRIES = 1024;
+const DELETED_KEYS_MAX = 1024;
+const VICTIM_KEY_BYTES_MAX = 512 * 1024;
+
+/**
+ * Finds the keys of a keyspace that were used least recently, from samples. A pool keeps the oldest keys of earlier samples.
+ *
+ * Random runs may find nothing: they may begin among deleted keys, or few keys may have an expiry time. So the first run of each choice
+ * continues a sweep over all keys, or over the expiry index. Only that sweep can show that no key is left to evict.
+ */
+export class Victims {
+  readonly #data: GroupData;
+  readonly #part: KeyspacePart;
+  readonly #random: Random;
+  /** By shard and key. */
+  #pool = new Map<string, Victim>();
+  /** While the pool is full, the last use of its newest key. A key that was written later cannot enter it. */
+  #newestUse = Number.POSITIVE_INFINITY;
+  #runs = 0;
+  /** The keys that the runs have offered since the last choice. */
+  #sampled = 0;
+  /** The sweep's shard, as an index, and its last engine key there. */
+  #sweptShard = 0;
+  #sweptKey: Uint8Array | undefined;
+  /** The shards that the sweep has ended since a run last found a key. */
+  #emptyShards = 0;
+
+  constructor(data: GroupData, part: KeyspacePart, random: Random) {
+    this.#data = data;
+    this.#part = part;
+    this.#random = random;
+  }
+
+  /** Whether there is no key that may be evicted. */
+  get isExhausted(): boolean {
+    return this.#emptyShards > this.#part.shards.length;
+  }
+
+  /** Forgets that no key was left. */
+  searchAgain(): void {
+    this.#emptyShards = 0;
+  }
+
+  /**
+   * Does a short step of sampling. Once there are enough samples, returns the keys to evict, which free at most `bytes` and one key more.
+   * `undefined`: call it again. `counters`: of the keyspace's shards.
+   */
+  choose(counters: readonly KeyCounter[], bytes: number): readonly Victim[] | undefined {
+    const keys = counters.map((counter) => this.#evictableIn(counter));
+    const total = keys.reduce((sum, count) => sum + count, 0);
+    const entries = Math.min(RUN_ENTRIES_MAX, Math.max(RUN_ENTRIES_MIN, total * RUN_SHARE));
+    if (!this.#data.prepareScan(STEP_ENTRIES)) return undefined;
+    for (let spent = 0; this.#runs < RUNS_PER_CHOICE; spent += entries) {
+      if (spent >= STEP_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
+      if (this.#runs++ === 0) this.#sweep(counters, { entries });
+      else if (total > 0)
+        this.#sample(this.#part.shards[drawn(keys, this.#random.float() * total)]!, { entries });
+    }
+    const victims = this.#takeOldest(
+      Math.ceil(this.#sampled / SAMPLES_PER_VICTIM),
+      bytes,
+      RUNS_PER_CHOICE * entries,
+    );
+    [this.#runs, this.#sampled] = [0, 0];
+    return victims.length > 0 || this.isExhausted ? victims : undefined;
+  }
+
+  #evictableIn({ keys, expiring }: KeyCounter): number {
+    return this.#part.whenFull === "evict" ? keys : expiring;
+  }
+
+  #sample(shard: ShardId, budget: CountBudget): void {
+    const start = this.#data.randomKey(shard, this.#part.keyspace, this.#random);
+    this.#run(shard, SECTIONS.values, start, budget);
+  }
+
+  #sweep(counters: readonly KeyCounter[], budget: CountBudget): void {
+    const { shards, whenFull } = this.#part;
+    const section = whenFull === "evict" ? SECTIONS.values : SECTIONS.expiry;
+    for (let ended = 0; ended <= shards.length && budget.entries > 0; ended++) {
+      const counter = counters[this.#sweptShard]!;
+      if (this.#evictableIn(counter) > 0 || !counter.isComplete) {
+        if (!this.#run(shards[this.#sweptShard]!, section, this.#sweptKey, budget, true)) return;
+      }
+      this.#sweptShard = (this.#sweptShard + 1) % shards.length;
+      this.#sweptKey = undefined;
+      this.#emptyShards++;
+    }
+  }
+
+  /** Offers the keys after the engine key `after`. Returns whether it has reached the end of the shard. */
+  #run(
+    shard: ShardId,
+    section: Section,
+    after: Uint8Array | undefined,
+    budget: CountBudget,
+    isSweep = false,
+  ): boolean {
+    const { keyspace } = this.#part;
+    budget.entries--;
+    // The later commands of an import need the keys that it has written.
+    if (hasImportMark(this.#data, shard)) return true;
+    using row = this.#data.iterateSection(shard, keyspace, section, after, DELETED_KEYS_MAX);
+    while (row.next()) {
+      if (row.revision > this.#newestUse) this.#found();
+      else if (section === SECTIONS.values)
+        this.#offer(shard, row.keyBytes.slice(row.keyStart + prefixBytesOf(keyspace), row.keyEnd), row);
+      else {
+        const key = new Uint8Array(parseExpiryRow(row.key, keyspace).key);
+        this.#offer(shard, key, this.#data.get(shard, keyspace, key)!);
+      }
+      const continues = spend(budget, row);
+      if (isSweep) this.#sweptKey = row.keyBytes.slice(row.keyStart, row.keyEnd);
+      if (!continues) return false;
+    }
+    return !row.isInterrupted;
+  }
+
+  #offer(shard: ShardId, key: Uint8Array, entry: StoredEntry): void {
+    const { keyspace, whenFull } = this.#part;
+    if ((whenFull === "evict-expiring" && entry.expiresAt === 0) || isLockKey(key)) return;
+    const lastUse = this.#data.lastUse(shard, keyspace, key, entry.revision);
+    this.#pool.set(`${shard} ${nameOfBytes(key)}`, {
+      shard,
+      key,
+      bytes: key.length + storedBytesOf(entry),
+      lastUse,
+    });
+    this.#found();
+  }
+
+  #found(): void {
+    this.#sampled++;
+    this.#emptyShards = 0;
+  }
+
+  /** Takes at most `count` keys from the pool, and leaves enough for one choice from `samples` keys. */
+  #takeOldest(count: number, bytes: number, samples: number): readonly Victim[] {
+    const oldest = [...this.#pool].sort(([, a], [, b]) => a.lastUse - b.lastUse);
+    const victims: Victim[] = [];
+    let [freedBytes, keyBytes] = [0, 0];
+    for (const [, victim] of oldest) {
+      if (victims.length >= count || freedBytes >= bytes || keyBytes >= VICTIM_KEY_BYTES_MAX) break;
+      victims.push(victim);
+      freedBytes += victim.bytes;
+      keyBytes += victim.key.length;
+    }
+    const end = victims.length + Math.floor(samples / SAMPLES_PER_VICTIM);
+    this.#pool = new Map(oldest.slice(victims.length, end));
+    this.#newestUse = oldest[end - 1]?.[1].lastUse ?? Number.POSITIVE_INFINITY;
+    return victims;
+  }
+}
+
+/** The index at which the sum of the weights exceeds `point`. */
+function drawn(weights: readonly number[], point: number): number {
+  let index = 0;
+  for (let sum = weights[0]!; sum <= point && index < weights.length - 1; ) sum += weights[++index]!;
+  return index;
+}

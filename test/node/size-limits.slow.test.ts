@@ -1,0 +1,304 @@
+/** Keyspaces with a size limit refuse or evict, and never harm their neighbors. */
+
+import { afterEach, expect, test } from "bun:test";
+import { groupId } from "../../protocol/ids.ts";
+import { type Client, connect } from "../../src/client/client.ts";
+import { cli } from "../support/cli.ts";
+import { eventually } from "../support/eventually.ts";
+import { codeOf } from "../support/outcome.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const LIMIT = 1024 * 1024;
+const VALUE = "v".repeat(1000);
+const OOM = "-OOM command not allowed when used memory > 'maxmemory'";
+
+let nodes: MemoryNode[] = [];
+let admin: Client;
+const clients: RespClient[] = [];
+afterEach(async () => {
+  admin.close();
+  for (const client of clients.splice(0)) client.raw.close();
+  await Promise.all(nodes.map(({ node }) => node.stop()));
+});
+
+async function start(count = 1, options: MemoryNodeOptions = {}): Promise<void> {
+  nodes = await startMemoryNodes(count, {
+    shards: 16,
+    groups: 1,
+    engine: { memtableBytes: 512 * 1024 },
+    ...options,
+  });
+  admin = await connect({ addresses: addresses() });
+}
+
+const addresses = () => nodes.map(({ port }) => `127.0.0.1:${port}`);
+const flotilla = (...args: string[]) => cli(addresses(), ...args);
+const usageOf = async (name: string) => (await admin.keyspaceUsage()).find((usage) => usage.name === name)!;
+
+async function database(name: string, node = nodes[0]!): Promise<RespClient> {
+  clients.push(await RespClient.connect(node.port));
+  expect(await clients.at(-1)!.call("SELECT", name)).toBe("+OK");
+  return clients.at(-1)!;
+}
+
+async function limit(name: string, whenFull: "refuse" | "evict" | "evict-expiring", bytes = LIMIT) {
+  await admin.limitKeyspace(name, { bytes, whenFull });
+  const knows = ({ node }: MemoryNode) =>
+    [...node.components!.keyspaces.limits.values()].some(
+      (it) => it.bytes === bytes && it.whenFull === whenFull,
+    );
+  await eventually("all nodes know the limit", 30_000, () => nodes.every(knows));
+}
+
+const keyAt = (index: number): string => `key:${String(index).padStart(6, "0")}`;
+const sets = (first: number, count: number, ...options: string[]) =>
+  Array.from({ length: count }, (_, i) => ["SET", keyAt(first + i), VALUE, ...options]);
+
+/** The true size, from the keys themselves. */
+async function sizeOf(client: RespClient): Promise<number> {
+  return Number(/^\*(\d+)/.exec(await client.call("KEYS", "key:*"))![1]) * (VALUE.length + keyAt(0).length);
+}
+
+test.each([
+  ["0", 1, 1],
+  ["1", 1, 1],
+  ["0", 3, 8],
+])("database %s evicts within its bounds, on %d nodes with %d groups", async (name, count, groups) => {
+  await start(count, { groups });
+  const [cache, jobs] = [await database(name), await database("2")];
+  await jobs.pipeline(sets(0, 1500));
+  await limit(name, "evict");
+  for (let first = 0; first < 6000; first += 500) {
+    expect(new Set(await cache.pipeline(sets(first, 500)))).toEqual(new Set(["+OK"]));
+    if (first >= 1500) expect(await sizeOf(cache)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
+  }
+  const existing = async (first: number) =>
+    Number((await cache.call("EXISTS", ...sets(first, 300).map(([, key]) => key!))).slice(1));
+  expect(await existing(5700)).toBeGreaterThan(290);
+  expect(await existing(3000)).toBeLessThan(10);
+  expect(await jobs.call("DBSIZE")).toBe(":1500");
+  const usage = await usageOf(name === "0" ? "default" : name);
+  expect(usage.evictedKeys).toBeGreaterThan(4800);
+  expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
+});
+
+test("keys that are read stay, also those that a script reads, and TYPE and TTL do not count as reads", async () => {
+  await start();
+  await limit("1", "evict");
+  const cache = await database("1");
+  await cache.pipeline([
+    ...["string", "script", "typed"].map((key) => ["SET", key, "v"]),
+    ["HSET", "hash", "f", "v"],
+  ]);
+  const uses = [
+    ["GET", "string"],
+    ["EVAL", "return redis.call('get', 'script')", "0"],
+    ["HGET", "hash", "f"],
+    ["TYPE", "typed"],
+    ["TTL", "typed"],
+  ];
+  for (let first = 0; first < 5000; first += 100) await cache.pipeline([...sets(first, 100), ...uses]);
+  expect([
+    await cache.call("EXISTS", "string", "script", "hash"),
+    await cache.call("EXISTS", "typed"),
+  ]).toEqual([":3", ":0"]);
+});
+
+test("an eviction is an event, invalidates client-side caches, and spares locks", async () => {
+  await start();
+  await limit("0", "evict");
+  const [cache, subscriber, tracker] = [await database("0"), await database("0"), await database("0")];
+  await using lock = await admin.lock("leader", { ttlMs: 3_600_000 });
+  await cache.call("SET", "first", "v");
+  await tracker.pipeline([
+    ["HELLO", "3"],
+    ["CLIENT", "TRACKING", "ON"],
+    ["GET", "first"],
+  ]);
+  await subscriber.call("SUBSCRIBE", "__keyspace@0__:first");
+  await cache.pipeline(sets(0, 4000));
+  expect(await subscriber.next()).toEndWith("evicted");
+  expect(await tracker.next()).toMatch(/invalidate.*first/s);
+  expect(await cache.call("EXISTS", "leader:lock{leader}")).toBe(":1");
+  expect(lock.signal.aborted).toBe(false);
+});
+
+test.each([1, 4])(
+  "a full keyspace refuses whole steps that could add data, with %d groups",
+  async (groups) => {
+    await start(1, { groups });
+    await limit("0", "refuse");
+    const client = await database("0");
+    await client.call("RPUSH", "list", "a", "b");
+    const replies = await client.pipeline(sets(0, 3000));
+    expect(replies.at(-1)).toStartWith(OOM);
+    expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
+    const script = "redis.call('lpop', KEYS[1]) return redis.pcall('set', KEYS[2], 'v')";
+    for (const command of [
+      ["INCR", "n"],
+      ["MSET", "a", "1", "b", "2", "c", "3"],
+      ["EVAL", script, "2", "list", "a"],
+      ["EVAL", "redis.call('set', 'x', 1) redis.call('set', 'y', 1)", "0"],
+    ])
+      expect(await client.call(...command)).toStartWith(OOM);
+    expect(
+      (await client.pipeline([["MULTI"], ["LPOP", "list"], ["SET", "b", "v"], ["EXEC"]])).at(-1),
+    ).toStartWith(OOM);
+    expect(await codeOf(admin.put("a", "v"))).toBe("KEYSPACE_FULL notDone");
+    await (await admin.lock("leader")).release();
+    expect(
+      await client.pipeline([
+        ["EXISTS", "a", "b", "c", "n", "x", "y"],
+        ["LPOP", "list"],
+        ["EXPIRE", "list", "100"],
+      ]),
+    ).toEqual([":0", "$1\r\na", ":1"]);
+    expect(
+      await client.call("EVAL", "#!lua flags=allow-oom\nreturn redis.call('incr', KEYS[1])", "1", "n"),
+    ).toBe(":1");
+    expect((await usageOf("default")).refusedWrites).toBeGreaterThan(1800);
+    expect((await flotilla("doctor")).output).toContain("keyspace default is full");
+    expect(await client.call("FLUSHDB")).toBe("+OK");
+    await client.pipeline(sets(0, 3000));
+    expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
+  },
+);
+
+test("evict-expiring removes only keys with an expiry time, and then refuses", async () => {
+  await start();
+  await limit("0", "evict-expiring");
+  const client = await database("0");
+  await client.pipeline(sets(0, 800));
+  expect(new Set(await client.pipeline(sets(10_000, 2000, "EX", "1000")))).toEqual(new Set(["+OK"]));
+  expect(await client.call("EXISTS", ...sets(0, 800).map(([, key]) => key!))).toBe(":800");
+  expect((await client.pipeline(sets(800, 1000))).at(-1)).toStartWith(OOM);
+  expect(await client.call("KEYS", "key:01*")).toBe("*0");
+  expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
+});
+
+test("a new leader knows the size at once", async () => {
+  await start(3);
+  await limit("1", "refuse");
+  const client = await database("1");
+  await client.pipeline(sets(0, 2000));
+  const size = await sizeOf(client);
+  for (const { node } of nodes) {
+    const leads = () => node.components!.host.replicas[1]!.isLeader;
+    await admin.transferLeader(node.components!.status().id, { shard: 0 });
+    await eventually("the leadership moves", 30_000, leads);
+    expect(await client.call("SET", "more", VALUE)).toStartWith(OOM);
+  }
+  expect(await sizeOf(client)).toBe(size);
+});
+
+test("the command asks before it evicts, and writes continue while a lowered limit takes effect", async () => {
+  await start();
+  const client = await database("5");
+  await client.pipeline(sets(0, 8000));
+  const change = ["keyspace", "change", "5", "--max-size", "1 MiB", "--when-full", "evict"];
+  const unconfirmed = await flotilla(...change);
+  expect([unconfirmed.code, unconfirmed.output + unconfirmed.errors]).toEqual([
+    1,
+    expect.stringMatching(/holds 7\.7 MiB, so about 6\.7 MiB in 6962 keys.*--yes/),
+  ]);
+  expect(await client.call("DBSIZE")).toBe(":8000");
+  expect((await flotilla(...change, "--yes")).output).toContain(
+    "changed 5 (raft, colocated, limit 1.0 MiB, evict)",
+  );
+  expect(new Set(await client.pipeline(sets(8000, 1000)))).toEqual(new Set(["+OK"]));
+  await eventually("the size falls", 30_000, async () => (await sizeOf(client)) < LIMIT);
+  expect((await flotilla("keyspace", "list")).output).toMatch(/^5 5 raft \d+ \d+ 1048576 evict \d+ 0$/m);
+  await flotilla("keyspace", "change", "5", "--max-size", "none");
+  const before = await sizeOf(client);
+  await client.pipeline(sets(20_000, 2000));
+  expect(await sizeOf(client)).toBe(before + 2000 * 1010);
+});
+
+test.each([
+  ["512mb", 512 * 1024 ** 2],
+  ["2 GiB", 2 * 1024 ** 3],
+  ["1.5G", 1.5e9],
+  ["64KB", 65_536],
+])("the size %s works for a database without a key", async (size, bytes) => {
+  await start();
+  for (const name of ["0", "7"])
+    expect((await flotilla("keyspace", "change", name, "--max-size", size)).code).toBe(0);
+  expect((await admin.keyspaceUsage()).map(({ name, limit }) => [name, limit])).toEqual(
+    ["default", "7"].map((name) => [name, { bytes, whenFull: "refuse" }]),
+  );
+});
+
+test("wrong limits are refused with their cause, and maxmemory only causes a warning", async () => {
+  await start();
+  await admin.createKeyspace("carts", { mode: "quorum" });
+  for (const [args, cause] of [
+    [["carts", "--max-size", "1gb"], "a leaderless keyspace cannot have a size limit"],
+    [["1", "--max-size", "512"], "at least 1kb"],
+    [["1", "--max-size", "1,5gb"], "a size such as"],
+    [["1", "--when-full", "evict"], "needs --max-size"],
+    [["1", "--max-size", "1gb", "--when-full", "allkeys-lru"], "refuse, evict, evict-expiring"],
+    [["typo", "--max-size", "1gb"], "no keyspace"],
+  ] as const)
+    expect((await flotilla("keyspace", "change", ...args)).errors).toContain(cause);
+  const client = await database("0");
+  expect(await client.call("CONFIG", "SET", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")).toBe(
+    "+OK",
+  );
+  await client.pipeline(sets(0, 100));
+  expect(await client.call("DBSIZE")).toBe(":100");
+  expect((await flotilla("doctor")).output).toContain("keyspace change <database> --max-size");
+});
+
+test("with several groups, MGET counts as a use, and keys that only resemble locks are evicted", async () => {
+  await start(1, { groups: 8 });
+  await limit("0", "evict");
+  const client = await database("0");
+  const read = Array.from({ length: 10 }, (_, i) => `read${i}`);
+  await client.pipeline([...read, "{shop}:product:lock:7"].map((key) => ["SET", key, "v"]));
+  for (let first = 0; first < 5000; first += 100)
+    await client.pipeline([...sets(first, 100), ["MGET", ...read]]);
+  expect(
+    await client.pipeline([
+      ["EXISTS", ...read],
+      ["EXISTS", "{shop}:product:lock:7"],
+    ]),
+  ).toEqual([":10", ":0"]);
+});
+
+test("steps across groups stay within a refusing limit", async () => {
+  await start(1, { groups: 4 });
+  await limit("0", "refuse");
+  const client = await database("0");
+  const msets = Array.from({ length: 600 }, (_, i) => [
+    "MSET",
+    ...sets(4 * i, 4).flatMap((set) => set.slice(1)),
+  ]);
+  expect((await client.pipeline(msets)).at(-1)).toStartWith(OOM);
+  expect(await sizeOf(client)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
+});
+
+test("the command asks if the keys exceed the share of their group, or if the size is not exact", async () => {
+  await start(1, { groups: 8 });
+  const client = await database("0");
+  await client.pipeline(Array.from({ length: 1000 }, (_, i) => ["SET", `{app}:${i}`, VALUE]));
+  const change = (size: string) => ["keyspace", "change", "0", "--max-size", size, "--when-full", "evict"];
+  expect(await flotilla(...change("2mb"))).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("one Raft group"),
+  });
+  const { data } = nodes[0]!.node.components!.replicas.machineOf(groupId(1))!;
+  data.counters.find = () => undefined;
+  expect(await flotilla(...change("1gb"))).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("not known exactly"),
+  });
+  expect(await client.call("EXISTS", "{app}:0")).toBe(":1");
+});
+
+test("doctor reports an evicting keyspace that has nothing left to evict", async () => {
+  await start();
+  await limit("1", "evict-expiring");
+  await (await database("1")).pipeline(sets(0, 1500));
+  expect((await flotilla("doctor")).output).toContain("keyspace 1 is full");
+});
