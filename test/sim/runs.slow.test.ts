@@ -130,6 +130,15 @@ test("with cold disks, requests and entries wait, writes are paced, and a seed g
   expect((await run(options)).trace).toBe(trace);
 }, 600_000);
 
+test.each(["any", "splits", "snapshots"] as const)(
+  "a cache evicts under faults in the scenario %s",
+  async (scenario) => {
+    const { counts } = await run({ ...SHORT, seed: 3, scenario, isLeaderless: false, evicts: true });
+    expect(counts!.evictions).toBeGreaterThan(0);
+  },
+  600_000,
+);
+
 test("leaders of a shard are cut off as soon as they are elected", async () => {
   const events: string[] = [];
   const result = await simulate({ ...DEFAULT_OPTIONS, seed: 5, scenario: "figure-8", faults: [] }, (line) =>

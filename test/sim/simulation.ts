@@ -12,6 +12,7 @@
  * The options decide everything: the same options give the same run, to the byte. Each part has its own random stream,
  * so a run without some fault or client starts like the run with it.
  */
+
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { groupId, type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, KeyValue } from "../../protocol/messages.ts";
@@ -28,6 +29,7 @@ import { ExpiryChecks } from "./checks/expiry-checks.ts";
 import { checkKeyCounters } from "./checks/key-counters.ts";
 import type { SplitCounts } from "./checks/split-checks.ts";
 import { StateChecks } from "./checks/state-checks.ts";
+import { CacheWorkload } from "./clients/cache-workload.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { CollectionWorkload } from "./clients/collection-workload.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
@@ -153,6 +155,7 @@ class Simulation {
   readonly #watches: WatchWorkload | undefined;
   readonly #backups: SimulatedBackups | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
+  readonly #cache: CacheWorkload | undefined;
   readonly #leaderless: LeaderlessClients | undefined;
   readonly #members: MemberChanges;
   readonly #plan: readonly PlannedFault[];
@@ -244,6 +247,17 @@ class Simulation {
       lasting: Object.values(ownKeyspaces ?? {}),
       fail: (problem) => this.#problems.push(problem),
     });
+    if (options.evicts) {
+      const { shards, groups = shards } = profile;
+      this.#cache = new CacheWorkload({
+        clock: this.#clock,
+        random: streamOf(seed, "cache"),
+        machines: this.#machines.slice(0, founders.length),
+        shards,
+        groups: groups === "auto" ? 1 : groups,
+        fail: (problem) => this.#problems.push(problem),
+      });
+    }
     const hasOneWrongClock = profile.scenario === "wrong-clock";
     this.#expiry = hasOneWrongClock
       ? new ExpiryChecks(true, 2 * TRUSTED_MS)
@@ -483,6 +497,7 @@ class Simulation {
         ...this.#watches?.counts,
         ...this.#backups?.counts,
         ...this.#diskWaits?.counts,
+        ...(this.#cache && { evictions: this.#cache.evictions }),
       },
       planned: this.#plan.length,
       profile: this.#profile,
@@ -530,6 +545,7 @@ class Simulation {
     // Without client operations the cluster must be quiescent.
     if (this.#options.operationsMax > 0) {
       this.#keyspaces.start();
+      this.#cache?.start();
       this.#collections.start(isShort);
       const clientsMax = scenario === "hints" ? HINTS_CLIENTS_MAX : LEADERLESS_CLIENTS_MAX;
       this.#leaderless?.start(isShort ? 1 : 1 + streamOf(this.#options.seed, "quorum").below(clientsMax));
@@ -550,6 +566,7 @@ class Simulation {
       this.#transactions.isDone &&
       this.#collections.isDone &&
       this.#keyspaces.isDone &&
+      this.#cache?.isDone !== false &&
       this.#lastingKeys?.isDone !== false &&
       this.#pipelined?.isDone !== false &&
       this.#watches?.isDone !== false &&
@@ -585,6 +602,7 @@ class Simulation {
     // Otherwise the node that is cut off would be replaced.
     if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
       await this.#cutOffQuiescedLeader();
+    if (this.#cache !== undefined) await this.#checkCache(this.#cache);
     await this.#compareReplicas();
     if (this.#batches !== undefined) await this.#checkBatches(this.#batches);
     await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
@@ -610,6 +628,16 @@ class Simulation {
     return ["splits", "transactions"].includes(this.#profile.scenario);
   }
 
+  async #checkCache(cache: CacheWorkload): Promise<void> {
+    await this.#poll(() => cache.fits, EQUAL_MS, "the cache is within its limit");
+    cache.readAll();
+    await this.#until(() => cache.isDone, EQUAL_MS, "the keys of the cache were read");
+    for (const machine of this.healthy) {
+      for (let shard = 0; shard < this.#profile.shards; shard++)
+        this.#problems.push(...checkKeyCounters(machine, shardId(shard), Number.POSITIVE_INFINITY));
+    }
+  }
+
   async #checkBatches(checks: BatchChecks): Promise<void> {
     const remainder = () => this.healthy.map(remainderOf).find(Boolean);
     const giveUpMs = this.#clock.nowMs() + EQUAL_MS;
@@ -623,6 +651,7 @@ class Simulation {
   #observeLogs(machine: SimulatedMachine): void {
     this.#watches?.committed.observe(machine);
     this.#batches?.observe(machine);
+    this.#cache?.logs.observe(machine);
   }
 
   #stopClients(): void {
@@ -630,6 +659,7 @@ class Simulation {
     this.#transactions.stop();
     this.#collections.stop();
     this.#keyspaces.stop();
+    this.#cache?.stop();
     this.#lastingKeys?.stop();
     this.#pipelined?.stop();
     this.#watches?.stop();
@@ -656,7 +686,10 @@ class Simulation {
 
   async #restore(backups: SimulatedBackups): Promise<void> {
     const { live } = this.healthy[0]!.components!.membership.metadata.keyspaces;
-    const lasting = live.filter(({ name }) => name !== TEMPORARY_KEYSPACE).map(({ id }) => id);
+    // The restored cluster has other groups, and so evicts other keys from a cache.
+    const lasting = live
+      .filter(({ name, limit }) => name !== TEMPORARY_KEYSPACE && limit === undefined)
+      .map(({ id }) => id);
     this.#faults.heal(this.#machines);
     await this.#await(backups.check([undefined, ...lasting]), BACKUP_MS, "the backups are restored");
   }

@@ -26,7 +26,7 @@ export function digestOfReplica({ host, engine }: Components, shard: ShardId): R
     values: 0,
     deadlines: 0,
     revisions: 0,
-    state: xxHash32(JSON.stringify(dump, withBigInts)),
+    state: xxHash32(JSON.stringify(withoutCounters(dump), withBigInts)),
   };
   using entry = engine.iterate({ gte, lt, now: logTimeMs });
   while (entry.next()) {
@@ -40,4 +40,9 @@ export function digestOfReplica({ host, engine }: Components, shard: ShardId): R
 
 function withBigInts(_name: string, value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
+}
+
+/** Each replica finishes its counters at a time of its own. `key-counters.ts` compares them with the data. */
+function withoutCounters(dump: unknown): unknown {
+  return (dump as unknown[]).filter((item) => !Object.hasOwn(Object(item), "counters"));
 }

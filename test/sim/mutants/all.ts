@@ -22,6 +22,7 @@ import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
+import { SIZE_LIMIT_MUTANTS } from "./size-limits.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
 import { SPLIT_MUTANTS } from "./splits.ts";
 import { TRANSACTION_MUTANTS } from "./transactions.ts";
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COLLECTION_MUTANTS,
   ...PAGE_CACHE_MUTANTS,
   ...COLD_DISK_MUTANTS,
+  ...SIZE_LIMIT_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...SNAPSHOT_MUTANTS,

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 const WRITE_QUEUE = "src/shard/write/write-queue.ts";
 
 export const COLD_DISK_MUTANTS: readonly Mutant[] = [
-  mutant("parked-write-is-overtaken", WRITE_QUEUE, "this.#parked.waitBefore(write);", "undefined;"),
+  mutant("parked-write-is-overtaken", WRITE_QUEUE, "this.#parked.waitBefore(write) ??", ""),
   {
     name: "deposed-leader-proposes-a-parked-write",
     file: WRITE_QUEUE,

@@ -64,6 +64,11 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "follower-applies-past-an-entry-that-waits",
   ],
   "--cold --scenario writes --faults none --no-leaderless": ["counter-misses-an-expiry"],
+  "--evict --scenario writes --faults none --no-leaderless": [
+    "limit-applies-to-the-default-keyspace",
+    "eviction-is-logged-as-a-delete",
+    "stored-counter-lacks-its-bytes",
+  ],
   "--scenario splits --no-leaderless": [
     "parent-does-not-log-the-commit-of-a-split",
     "child-starts-at-term-0",

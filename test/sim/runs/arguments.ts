@@ -44,6 +44,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--no-leaderless", "without them")
     .option("--cold", "with disks that delay reads and slow writes down (default: the seed decides)")
     .option("--no-cold", "without them")
+    .option("--evict", "with an evicting keyspace beside the others")
     .addOption(
       new Option("--library <version>", "use a released client library (default: the current one)").choices(
         RELEASES.map(({ version }) => version),
@@ -67,6 +68,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     scenario: given.scenario,
     isLeaderless: given.leaderless,
     isCold: given.cold,
+    evicts: given.evict,
     library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,

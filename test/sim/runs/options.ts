@@ -15,6 +15,8 @@ export interface SimulationOptions {
   readonly isLeaderless: boolean | undefined;
   /** Whether reads of tables miss the page cache, and writes are paced. With `undefined` the seed decides. */
   readonly isCold: boolean | undefined;
+  /** Whether clients keep an evicting keyspace full beside the others. */
+  readonly evicts?: boolean | undefined;
   /** The released version of the client library to use, instead of the current one. */
   readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
@@ -52,6 +54,7 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.isLeaderless !== undefined)
     flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
   if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
+  if (options.evicts) flags.push("--evict");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);
