@@ -18,6 +18,12 @@ export function pythonWithRedis(): string | undefined {
   return ["/usr/bin/python3", "python3"].find((path) => succeeds(path, "-c", "import redis.cluster"));
 }
 
+/** A Python that also has Django and django-redis, if there is one. */
+export function pythonWithDjango(): string | undefined {
+  const python = pythonWithRedis();
+  return python && succeeds(python, "-c", "import django, django_redis") ? python : undefined;
+}
+
 /** A sentence for each prerequisite that this machine lacks, which names the tests that need it. */
 export function missingPrerequisites(): string[] {
   const peers = furtherPeers().map(({ name }) => name);
@@ -35,6 +41,7 @@ export function missingPrerequisites(): string[] {
     ["libfaketime", canFakeClocks, "a node with a wrong clock"],
     ["curl", onPath("curl"), "the HTTP examples"],
     ["node and npm", onPath("node", "npm"), "the package on Node"],
+    ["Django and django-redis", pythonWithDjango() !== undefined, "a cache beside a job queue"],
     ["python3", onPath("python3"), "a node whose output is not read"],
     ["permission to mount in a user namespace", canMount(), "full disks"],
     ["permission to create a process namespace", succeeds("unshare", "-Urpf", "true"), "a node as process 1"],
