@@ -1,5 +1,6 @@
 /** Keyspaces and their settings. */
 
+import type { KeyspaceId } from "../ids.ts";
 import { REPLICAS_MAX } from "../limits.ts";
 import {
   boolean,
@@ -55,6 +56,9 @@ const sizeLimit = {
   whenFull: oneOf(...WHEN_FULL),
 };
 export const sizeLimitSchema = record<SizeLimit>(sizeLimit);
+
+/** By keyspace; `undefined` is the default one. */
+export type SizeLimits = ReadonlyMap<KeyspaceId | undefined, SizeLimit>;
 
 /** A created keyspace. `default` always exists, and is in no list. */
 export interface Keyspace extends RecordOf<typeof keyspace> {}

@@ -3,7 +3,7 @@
  * hears of it with a delay.
  */
 
-import { NO_LEADERLESS_LIMIT } from "../../protocol/client/keyspaces.ts";
+import { NO_LEADERLESS_LIMIT, type SizeLimits } from "../../protocol/client/keyspaces.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { GroupId, KeyspaceId } from "../../protocol/ids.ts";
 import type {
@@ -17,7 +17,6 @@ import type {
   QuorumSettings,
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
-import type { SizeLimits } from "../shard/limits/group-limits.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../shard/state/keyspaces.ts";

@@ -1,8 +1,8 @@
 /** The sizes of the keyspaces in a whole cluster, and the warnings about them. */
 import type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
 import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
+import { sumUsage } from "../../protocol/client/usage-sums.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
-import { sumUsage } from "../client/keyspace-usage.ts";
 import { bytes, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 

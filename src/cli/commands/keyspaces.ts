@@ -256,7 +256,10 @@ function listReply(keyspaces: readonly Described[]): Reply {
       for (const row of rows) table.push(row);
       return table.toString();
     },
-    json: () => ({ keyspaces }),
+    json: () => ({
+      keyspaces: keyspaces.map(({ usage: _, ...keyspace }) => keyspace),
+      usage: keyspaces.flatMap(({ name, usage }) => (usage === undefined ? [] : { name, ...usage })),
+    }),
   };
 }
 

@@ -2,8 +2,8 @@
 
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
 import { type SizeLimit, WHEN_FULL } from "../../../protocol/client/keyspaces.ts";
+import { sumUsage } from "../../../protocol/client/usage-sums.ts";
 import { type Client, FlotillaError } from "../../client/client.ts";
-import { sumUsage } from "../../client/keyspace-usage.ts";
 import { bytes } from "../../health/figures.ts";
 import { marked, unevenNote } from "../../health/keyspace-sizes.ts";
 import { counted } from "../../lib/counted.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
+import { sumUsage } from "../../../protocol/client/usage-sums.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { sumUsage } from "../../client/keyspace-usage.ts";
 import { bytes, NONE } from "../../health/figures.ts";
 import { limitText, marked } from "../../health/keyspace-sizes.ts";
 import { Card, type Column, Table } from "../controls.tsx";

@@ -8,7 +8,7 @@
  * 2. The leader samples keys at random places, and chooses those that were used least recently (`victims.ts`, `recent-reads.ts`).
  * 3. It logs their deletion. Meanwhile, further writes may add a little more, and then wait.
  */
-import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
+import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
@@ -18,8 +18,6 @@ import { COUNTED_ENTRIES_PER_STEP } from "../read/count-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { keyspaceAt } from "../state/positions.ts";
 import { LimitedKeyspace } from "./limited-keyspace.ts";
-
-export type SizeLimits = ReadonlyMap<KeyspaceId | undefined, SizeLimit>;
 
 /** A leader evicts only while its copy of the cluster metadata is younger than this. */
 export const SETTINGS_AGE_MS_MAX = 2000;

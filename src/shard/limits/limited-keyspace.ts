@@ -1,16 +1,8 @@
-import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
-import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { Wait } from "../disk/parked.ts";
 import type { GroupData } from "../state/group-data.ts";
 import type { CountBudget, KeyCounter } from "../state/key-counter.ts";
-import { type Victim, Victims } from "./victims.ts";
-
-/** A group's part of a keyspace with a size limit. `bytes` is its budget. */
-export interface KeyspacePart extends SizeLimit {
-  readonly keyspace: KeyspaceId | undefined;
-  readonly shards: readonly ShardId[];
-}
+import { type KeyspacePart, type Victim, Victims } from "./victims.ts";
 
 /** Eviction begins at the budget, and ends at this share of it. */
 const LOW_SHARE = 0.98;

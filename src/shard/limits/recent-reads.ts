@@ -1,7 +1,7 @@
+import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { positionOf } from "../state/positions.ts";
-import type { SizeLimits } from "./group-limits.ts";
 
 const SLOT_BITS = 20;
 

@@ -1,4 +1,5 @@
-import type { ShardId } from "../../../protocol/ids.ts";
+import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { isLockKey } from "../../../protocol/lock-keys.ts";
 import { storedBytesOf } from "../../data/collection-header.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -8,7 +9,12 @@ import { parseExpiryRow, prefixBytesOf, SECTIONS, type Section } from "../state/
 import type { GroupData } from "../state/group-data.ts";
 import { hasImportMark } from "../state/import-mark.ts";
 import { type CountBudget, type KeyCounter, spend } from "../state/key-counter.ts";
-import type { KeyspacePart } from "./limited-keyspace.ts";
+
+/** A group's part of a keyspace with a size limit. `bytes` is its budget. */
+export interface KeyspacePart extends SizeLimit {
+  readonly keyspace: KeyspaceId | undefined;
+  readonly shards: readonly ShardId[];
+}
 
 export interface Victim {
   readonly shard: ShardId;
