@@ -391,7 +391,7 @@ test("status, keyspaces and explain match the JSON of the command line", async (
     printed("keyspace", "list"),
     printed("explain", "a/b"),
   ]);
-  expect((await http.send("GET /v1/keyspaces")).json).toEqual(keyspaces);
+  expect((await http.send("GET /v1/keyspaces")).json).toEqual({ keyspaces: keyspaces.keyspaces });
   expect((await http.send("GET /v1/explain/a/b")).json).toEqual(explanation);
   expect(Object.keys((await http.send("GET /v1/status")).json).sort()).toEqual(Object.keys(status).sort());
 });

@@ -106,8 +106,8 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "initial-replica-deletes-its-records-after-a-restart",
     "src/cluster/replicas/replicas.ts",
-    "return this.#isFirstOfVoter(set) || ",
-    "return ",
+    "if (!this.#isFirstOfVoter(set)) return",
+    "return",
   ),
   mutant(
     "returned-replica-trusts-outdated-members",

@@ -360,6 +360,7 @@ test("every error of the node has its code", async () => {
     SHUTTING_DOWN: "CLUSTERDOWN why",
     TIMEOUT: "TIMEOUT why",
     OVERLOADED: "TRYAGAIN why",
+    KEYSPACE_FULL: "OOM command not allowed when used memory > 'maxmemory': why",
     READ_ONLY: "MISCONF why",
     RESTORING: "LOADING why",
     UNAUTHENTICATED: "NOAUTH why",

@@ -184,8 +184,8 @@ test("CONFIG SET logs a warning once for each setting that has no effect", async
     expect(await client.call("CONFIG", "SET", ...settings.split(" "))).toBe("+OK");
   expect(await client.call("CONFIG", "SET", "hz", "20", "port", "1")).toStartWith("-ERR");
   expect(log.lines).toEqual([
-    expect.stringContaining("CONFIG SET maxmemory has no effect: Flotilla never evicts keys"),
-    expect.stringContaining("CONFIG SET maxmemory-policy has no effect: Flotilla never evicts keys"),
+    expect.stringContaining("CONFIG SET maxmemory has no effect: to limit a cache"),
+    expect.stringContaining("CONFIG SET maxmemory-policy has no effect: to limit a cache"),
     expect.stringContaining("CONFIG SET timeout has no effect"),
   ]);
   expect(await client.call("CONFIG", "GET", "maxmemory")).toEndWith("2097152");
