@@ -61,6 +61,7 @@ function readerOf(
     getPage: (_shard, id, page) => keys.page(shard, id, page),
     findKept: () => undefined,
     keep: () => {},
+    touch: () => {},
   };
   return reader as Transaction;
 }
