@@ -146,7 +146,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { id: managed.id, read: "one", write: "one", forwarded }, command: "manage|keyspaces" },
     ],
     limitKeyspace: [
-      { request: { id: managed.id, bytes: 0, whenFull: "refuse", forwarded }, command: "manage|keyspaces" },
+      { request: { id: keyspace, bytes: 0, whenFull: "refuse", forwarded }, command: "manage|keyspaces" },
     ],
     dropKeyspace: [{ request: { id: managed.id, forwarded }, command: "manage|keyspaces" }],
     repair: [{ request: { shard, sinceMs: undefined }, command: "manage|replicas" }],
