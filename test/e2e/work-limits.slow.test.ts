@@ -201,10 +201,11 @@ test(
         expect(await client.call("EVAL", "while true do end", "0")).toStartWith(
           "-ERR the script ran for more than 1000 ms",
         );
-        // The script runs until it sees the clock jump.
+        // The script runs until it sees the clock jump. It compares all consecutive readings, because the pause may come at any point.
         const script = `
         local function now() local time = redis.call('time') return time[1] * 1000 + time[2] / 1000 end
-        repeat local before = now() for i = 1, 1e4 do end until now() - before > 1000
+        local after = now()
+        repeat local before = after for i = 1, 1e4 do end after = now() until after - before > 1000
         return redis.call('incr', 'n')`;
         await client.call("EVAL", "return 1", "0");
         const idleSeconds = node!.cpuSeconds();
