@@ -1,6 +1,6 @@
 /** Keyspaces with a size limit refuse or evict, and never harm their neighbors. */
 
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { groupId } from "../../protocol/ids.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
@@ -175,6 +175,21 @@ test("evict-expiring removes only keys with an expiry time, and then refuses", a
   expect((await client.pipeline(sets(800, 1000))).at(-1)).toStartWith(OOM);
   expect(await client.call("KEYS", "key:01*")).toBe("*0");
   expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
+});
+
+test("a leader with old metadata evicts nothing; additions wait, and deletes and pops continue", async () => {
+  await start();
+  await limit("1", "evict");
+  const [writer, client] = [await database("1"), await database("1")];
+  await client.call("RPUSH", "list", "a", "b");
+  using age = spyOn(nodes[0]!.node.components!.host.systemReplica, "dataAgeMs").mockReturnValue(2000);
+  const written = writer.pipeline(sets(0, 1500));
+  await eventually("no room is left", 30_000, async () => (await usageOf("1")).bytes >= 1.05 * LIMIT);
+  const removals = [["DEL", "missing"], ["MULTI"], ["LPOP", "list"], ["EXEC"], ["UNLINK", keyAt(0)]];
+  expect(await client.pipeline(removals)).toEqual([":0", "+OK", "+QUEUED", "*1\r\n$1\r\na", ":1"]);
+  expect((await usageOf("1")).evictedKeys).toBe(0);
+  age.mockRestore();
+  expect(new Set(await written)).toEqual(new Set(["+OK"]));
 });
 
 test("a new leader knows the size at once", async () => {

@@ -126,9 +126,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[] {
-    const steps = request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
     const declared: DeclaredKey[] = [];
-    for (const step of steps) {
+    for (const step of stepsOf(request)) {
       for (const args of isMultiBlock(step) ? step.commands : [step]) {
         work.charge();
         const command = commandOf(this.#node, args);
@@ -141,6 +140,13 @@ export class RedisRunner implements CommandRunner {
         declared.push({ key, token: fromUtf8(token), isBlind: true });
     }
     return declared;
+  }
+
+  mayAddData(request: Call): boolean {
+    return stepsOf(request)
+      .flatMap((step) => (isMultiBlock(step) ? step.commands : [step]))
+      .map((args) => commandOf(this.#node, args))
+      .some((command) => command?.mayAddData || command?.isScript);
   }
 
   /** Executes the steps of a pipeline. The last reply is borrowed from `#reply`. */
@@ -377,4 +383,8 @@ export class RedisRunner implements CommandRunner {
     }
     return scripts;
   }
+}
+
+function stepsOf(request: Call | Query): readonly Step[] {
+  return request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
 }

@@ -182,7 +182,8 @@ export class Executor implements EntryBuilder {
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
     if (limited !== undefined) {
-      transaction.roomBytes = limited.roomBytes;
+      // Without room, only writes that add nothing get here.
+      if (limited.roomBytes > 0) transaction.roomBytes = limited.roomBytes;
       if (limited.isFull) transaction.onRefusal = () => this.#deps.limits!.settings.refused(request.keyspace);
     }
     let response: WriteResponse;
@@ -202,6 +203,16 @@ export class Executor implements EntryBuilder {
     this.#count(batch.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
     return response;
+  }
+
+  /** See `CommandRunner.mayAddData`. */
+  mayAddData(request: Call): boolean {
+    try {
+      return this.#deps.runner.mayAddData(request);
+    } catch {
+      // `execute` reports a malformed call.
+      return false;
+    }
   }
 
   /** See `Participant.read`. `undefined`: the request needs an entry. */

@@ -458,9 +458,12 @@ export class WriteQueue {
   #lacksRoom(request: GroupWrite): LimitedKeyspace | undefined {
     const limits = this.#deps.sizeLimits;
     if (limits === undefined || limits.isEmpty) return undefined;
-    return keyspacesOf(request)
+    const lacking = keyspacesOf(request)
       .map((keyspace) => limits.of(keyspace))
       .find((limited) => limited !== undefined && limited.roomBytes <= 0);
+    return lacking && (request.kind !== "call" || this.#deps.executor!.mayAddData(request))
+      ? lacking
+      : undefined;
   }
 
   #unpark(writes: readonly QueuedWrite[]): void {
