@@ -133,9 +133,7 @@ test("with cold disks, requests and entries wait, writes are paced, and a seed g
 test.each(["any", "splits", "snapshots"] as const)(
   "a cache evicts under faults in the scenario %s",
   async (scenario) => {
-    // The scenario with splits has slow disks, and needs more time to fill the cache.
-    const options = scenario === "splits" ? { ...SHORT, seed: 5, minutes: 0.25 } : { ...SHORT, seed: 3 };
-    const { counts } = await run({ ...options, scenario, isLeaderless: false, evicts: true });
+    const { counts } = await run({ ...SHORT, seed: 3, scenario, isLeaderless: false, evicts: true });
     expect(counts!.evictions).toBeGreaterThan(0);
   },
   600_000,

@@ -23,8 +23,9 @@ export interface CacheOptions {
 
 const NAME = "cache";
 const BYTES_PER_SHARD = 2048;
-const VALUE_BYTES = 50;
-const CLIENTS = 3;
+/** A few dozen keys fill the cache, because a run with slow disks writes no more. */
+const VALUE_BYTES = 500;
+const CLIENTS = 6;
 const PAUSE_MS_MAX = 30;
 const PATIENCE_MS = 2000;
 
@@ -92,7 +93,7 @@ export class CacheWorkload {
     this.#keyspace = id;
     // The clients begin before the limit, so that the first count meets their writes.
     for (let i = 0; i < CLIENTS; i++) this.#run(this.#use());
-    await this.#pause(500);
+    await this.#pause(200);
     const bytes = BYTES_PER_SHARD * shards;
     const limit = { kind: "limitKeyspace", id, bytes, whenFull: "evict", forwarded: false } as const;
     this.#isLimited = (await this.#until(limit)) !== undefined;
@@ -105,7 +106,7 @@ export class CacheWorkload {
       const value = utf8(key.padEnd(VALUE_BYTES));
       const put = { kind: "put", stamp: NO_SESSION, key: utf8(key), value, condition: "always" } as const;
       if (await this.#ask({ ...put, keyspace: this.#keyspace })) this.#written.push(key);
-      const recent = this.#written.at(-1 - random.below(100));
+      const recent = this.#written.at(-1 - random.below(30));
       if (recent !== undefined) await this.#read(recent);
       await this.#pause(PAUSE_MS_MAX);
     }
