@@ -50,6 +50,8 @@ export async function measureReads(run: Run): Promise<Figures> {
 
   // The writes come last, because they start flushes and compactions.
   const appendRate = await (await prepare(run.keys, "APPEND", "key:__rand_int__", "x"))();
+  // Otherwise the HSETs would share the machine with the compactions of the APPENDs, of which a faster store leaves more.
+  await store.settle();
   run.tell("HSET");
   await overwriteHashes(store, hashesFor(run.keys), run.seconds / 2);
   const hsetRate = await overwriteHashes(store, hashesFor(run.keys), run.seconds);
