@@ -26,7 +26,6 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { removalBudget } from "../../data/hash.ts";
-import { EVICTED } from "../../data/key-events.ts";
 import { type DataWrite, executeWrite, mayAddData } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
@@ -297,7 +296,7 @@ export class Executor implements EntryBuilder {
         const entry = this.locks.hasKey(shard, keyspace, key) ? undefined : transaction.get(key);
         if (entry === undefined || data.lastUse(shard, keyspace, key, entry.revision) !== victim.lastUse)
           continue;
-        transaction.delete(key, EVICTED);
+        transaction.evict(key, entry);
         bytes += victim.bytes;
         this.#deps.limits!.settings.evicted(keyspace);
       }

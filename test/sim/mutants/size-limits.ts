@@ -11,7 +11,7 @@ export const SIZE_LIMIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "eviction-is-logged-as-a-delete",
     "src/shard/write/executor.ts",
-    "delete(key, EVICTED)",
+    "evict(key, entry)",
     'delete(key, "del")',
   ),
   mutant(
