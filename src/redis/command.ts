@@ -65,6 +65,8 @@ export interface CommandRow {
   readonly mayBlock?: (args: Arguments) => boolean;
   /** For a command on many elements of one collection: where they begin, and how many arguments each has. See `prefetchElements`. */
   readonly elements?: (args: Arguments) => readonly [first: number, width: number];
+  /** Counts as a use of its keys for eviction, although it reads no value. */
+  readonly touchesKeys?: true;
   /** See `Command.isDivisible`. `translate` implies it. */
   readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */

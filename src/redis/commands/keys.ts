@@ -58,8 +58,9 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly", "fast"],
     keys: [keysFrom(1, 1, "RO")],
     tips: COUNT_TIPS,
-    summary: "Returns how many of the keys exist.",
+    summary: "Counts as a use of the keys for eviction, and returns how many of them exist.",
     syntax: "key ...",
+    touchesKeys: true,
     translate: countExisting,
   },
 ];

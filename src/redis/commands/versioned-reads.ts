@@ -32,7 +32,7 @@ const STEPS = ["mget", "exists", "touch"].map((name) => ({
     flags: ["readonly"],
     keys: [keysFrom(2, 1, "RO")],
     summary: "Reads keys of one group, unless they have a version.",
-    execute: (transaction, args, _reply, { output }) => output.raw(read(transaction, args, name === "mget")),
+    execute: (transaction, args, _reply, { output }) => output.raw(read(transaction, args, name)),
   }),
 }));
 
@@ -67,7 +67,8 @@ export function decodeVersionedRead(
 }
 
 /** The version is the number of existing keys and their highest revision. Any write raises that above all earlier ones. */
-function read(transaction: Transaction, args: Arguments, withValues: boolean): Uint8Array {
+function read(transaction: Transaction, args: Arguments, name: string): Uint8Array {
+  const withValues = name === "mget";
   let revision = 0;
   let existing = 0;
   scratch.reset();
@@ -75,7 +76,7 @@ function read(transaction: Transaction, args: Arguments, withValues: boolean): U
   for (let i = 2; i < args.length; i++) {
     const entry = transaction.get(args[i]!);
     if (entry !== undefined) existing++;
-    if (entry !== undefined && withValues) transaction.touch(args[i]!);
+    if (entry !== undefined && name !== "exists") transaction.touch(args[i]!);
     if (withValues && entry?.isCollection === false) scratch.bytes(entry.value);
     else if (withValues) scratch.nil();
     if (scratch.length > REPLY_BYTES_MAX)

@@ -319,6 +319,7 @@ export class Execution implements Environment, ScriptCaller {
       }
       if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
         this.#reportMisses(command, args);
+      if (command.row.touchesKeys) for (const key of keysIn(command, args)) this.#transaction.touch(key);
       if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
       else {
         const steps = this.paused ?? execute(this.#transaction, args, reply, this);

@@ -75,6 +75,7 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   // A client has asked for `keymiss` events, which only steps report.
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
+  if (command.row.touchesKeys) return "step";
   // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the result of a call names that
   // record. A large write stays native anyway, because a call limits the size of a write and its reply together.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= BATCH_BYTES_MAX)
