@@ -22,6 +22,7 @@ const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
   ["TIMEOUT", "TIMEOUT"],
   ["TRYAGAIN", "OVERLOADED"],
   ["MISCONF", "READ_ONLY"],
+  ["OOM", "KEYSPACE_FULL"],
   ["NOAUTH", "UNAUTHENTICATED"],
   ["WRONGPASS", "UNAUTHENTICATED"],
   ["NOPERM", "DENIED"],

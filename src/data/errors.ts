@@ -37,7 +37,7 @@ export function wrongType(): DataError {
 export function keyspaceFull(): TransactionAborted {
   return new TransactionAborted(
     "KEYSPACE_FULL",
-    "the keyspace is at its size limit, so nothing was changed; delete keys, or raise the limit with flotilla keyspace change",
+    "the keyspace is at its size limit; delete keys, or raise the limit with flotilla keyspace change",
   );
 }
 
