@@ -88,7 +88,7 @@ const changeKeyspace = adminRequest({
     write: QUORUM_LEVEL,
     forwarded: BOOL,
   }),
-  describe: ({ id }) => `change of keyspace ${id}`,
+  describe: () => "change of a keyspace",
 });
 
 /** Sets the size limit of a keyspace, or removes it with 0 bytes. Without `id`, it is the default keyspace. The answer is `true`. */
@@ -105,7 +105,7 @@ const limitKeyspace = adminRequest({
     whenFull: choice("the policy", WHEN_FULL),
     forwarded: BOOL,
   }),
-  describe: ({ id }) => `size limit of keyspace ${id ?? 0}`,
+  describe: () => "change of a size limit",
 });
 
 /** Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are deleted later. */
@@ -116,7 +116,7 @@ const dropKeyspace = adminRequest({
   target: "keyspaces",
   needsShards: true,
   body: arrayBody("dropKeyspace", { id: KEYSPACE, forwarded: BOOL }),
-  describe: ({ id }) => `drop of keyspace ${id}`,
+  describe: () => "drop of a keyspace",
 });
 
 export interface ListKeyspaces extends RequestOf<typeof listKeyspaces> {}

@@ -149,6 +149,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.hasFieldExpiry;
   }
 
+  get hasSizeLimits(): boolean {
+    return this.#topology.hasSizeLimits;
+  }
+
   slotOf(key: Uint8Array): number {
     return slotOf(key);
   }

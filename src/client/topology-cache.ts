@@ -61,6 +61,10 @@ export class TopologyCache {
     return (this.#topology?.featureLevel ?? 0) >= levelOf("fieldExpiry").level;
   }
 
+  get hasSizeLimits(): boolean {
+    return (this.#topology?.featureLevel ?? 0) >= levelOf("sizeLimits").level;
+  }
+
   get addresses(): readonly string[] {
     return this.#addresses;
   }

@@ -88,21 +88,22 @@ test("keys that are read stay, also those that a script reads, and TYPE and TTL 
   await limit("1", "evict");
   const cache = await database("1");
   await cache.pipeline([
-    ...["string", "script", "typed"].map((key) => ["SET", key, "v"]),
+    ...["string", "script", "touched", "typed"].map((key) => ["SET", key, "v"]),
     ["HSET", "hash", "f", "v"],
   ]);
   const uses = [
     ["GET", "string"],
     ["EVAL", "return redis.call('get', 'script')", "0"],
     ["HGET", "hash", "f"],
+    ["TOUCH", "touched"],
     ["TYPE", "typed"],
     ["TTL", "typed"],
   ];
   for (let first = 0; first < 5000; first += 100) await cache.pipeline([...sets(first, 100), ...uses]);
   expect([
-    await cache.call("EXISTS", "string", "script", "hash"),
+    await cache.call("EXISTS", "string", "script", "hash", "touched"),
     await cache.call("EXISTS", "typed"),
-  ]).toEqual([":3", ":0"]);
+  ]).toEqual([":4", ":0"]);
 });
 
 test("an eviction is an event, invalidates client-side caches, and spares locks", async () => {
@@ -146,6 +147,7 @@ test.each([1, 4])(
       (await client.pipeline([["MULTI"], ["LPOP", "list"], ["SET", "b", "v"], ["EXEC"]])).at(-1),
     ).toStartWith(OOM);
     expect(await codeOf(admin.put("a", "v"))).toBe("KEYSPACE_FULL notDone");
+    expect(await codeOf(admin.command(["SET", "a", "v"]))).toBe("KEYSPACE_FULL notDone");
     await (await admin.lock("leader")).release();
     expect(
       await client.pipeline([
@@ -244,6 +246,27 @@ test.each([
   );
 });
 
+test("a database that is created with a limit is colocated, like one that SELECT creates", async () => {
+  await start();
+  expect((await flotilla("keyspace", "create", "5", "--max-size", "1mb")).output).toContain(
+    "5 (raft, colocated, limit",
+  );
+});
+
+test("an earlier feature level refuses a limit at once, and create says what it has done", async () => {
+  await start(1, { program: { version: "0.4.0", featureLevel: 4 } });
+  const changed = await flotilla("keyspace", "change", "1", "--max-size", "1mb");
+  expect(changed.errors).toContain("needs feature level 5: upgrade all nodes");
+  expect(await admin.listKeyspaces()).toEqual([]);
+  const created = await flotilla("keyspace", "create", "cache", "--max-size", "1mb");
+  expect([created.code, created.output + created.errors]).toEqual([
+    1,
+    expect.stringMatching(
+      /created cache \(raft\), but could not set its limit: .*needs feature level 5.*keyspace change/,
+    ),
+  ]);
+});
+
 test("wrong limits are refused with their cause, and maxmemory only causes a warning", async () => {
   await start();
   await admin.createKeyspace("carts", { mode: "quorum" });
@@ -265,14 +288,14 @@ test("wrong limits are refused with their cause, and maxmemory only causes a war
   expect((await flotilla("doctor")).output).toContain("keyspace change <database> --max-size");
 });
 
-test("with several groups, MGET counts as a use, and keys that only resemble locks are evicted", async () => {
+test("with several groups, MGET and TOUCH count as uses, and keys that only resemble locks are evicted", async () => {
   await start(1, { groups: 8 });
   await limit("0", "evict");
   const client = await database("0");
   const read = Array.from({ length: 10 }, (_, i) => `read${i}`);
   await client.pipeline([...read, "{shop}:product:lock:7"].map((key) => ["SET", key, "v"]));
   for (let first = 0; first < 5000; first += 100)
-    await client.pipeline([...sets(first, 100), ["MGET", ...read]]);
+    await client.pipeline([...sets(first, 100), ["MGET", ...read.slice(0, 5)], ["TOUCH", ...read.slice(5)]]);
   expect(
     await client.pipeline([
       ["EXISTS", ...read],

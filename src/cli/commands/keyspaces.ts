@@ -4,7 +4,7 @@ import { NO_LEADERLESS_LIMIT } from "../../../protocol/client/keyspaces.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE, keyspaceId } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
-import type { Client } from "../../client/client.ts";
+import { type Client, FlotillaError } from "../../client/client.ts";
 import { bytes } from "../../health/figures.ts";
 import { limitText, marked } from "../../health/keyspace-sizes.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -138,9 +138,19 @@ function planCreate(name: string, options: Options): Action {
       ...(write === undefined ? {} : { write }),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(options.sloppy === undefined ? {} : { sloppy: true }),
-      ...(options.colocated === undefined ? {} : { colocated: true }),
+      // Like keyspace change, so that the whole limit is available to keys with any hash tag.
+      ...(options.colocated !== undefined || (limit && isDatabase(name)) ? { colocated: true } : {}),
     });
-    if (limit !== undefined) await client.limitKeyspace(name, limit);
+    try {
+      if (limit !== undefined) await client.limitKeyspace(name, limit);
+    } catch (error) {
+      if (!(error instanceof FlotillaError)) throw error;
+      const problem = `created ${describe(created)}, but could not set its limit: ${error.message}`;
+      return textReply(false, `${problem}. Set it later with keyspace change`, {
+        ...created,
+        reason: problem,
+      });
+    }
     const keyspace = { ...created, ...(limit && { limit }) };
     return textReply(true, `created ${describe(keyspace)}`, keyspace);
   };

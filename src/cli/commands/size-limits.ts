@@ -73,7 +73,7 @@ export async function objectionTo(
   }
   if (fits && isExact) return undefined;
   const loss = fits
-    ? `the size of ${name} is not known exactly, so keys may be evicted at once`
+    ? `the size of ${name} is not known exactly${usage === undefined ? " without the permission info" : ""}, so keys may be evicted at once`
     : lossOf(usage, limit);
   if (yes === undefined && ask === undefined)
     return refused(`${loss}; nothing was changed: that takes --yes`);
