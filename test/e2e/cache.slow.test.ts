@@ -168,3 +168,22 @@ test("a restore keeps the limits and every key, and it and an import report data
     rmSync(directory, { recursive: true });
   }
 }, 400_000);
+
+test("a restore removes a limit of database 0 that the backup lacks", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
+  try {
+    await withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
+      await fill(await cluster.connect(), 0, 500);
+      expect((await cli(cluster.addresses(), "backup", directory)).code).toBe(0);
+    });
+    await withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
+      const client = await cluster.connect();
+      await client.limitKeyspace("0", { bytes: LIMIT / 8, whenFull: "evict" });
+      expect((await cli(cluster.addresses(), "restore", directory, "--yes")).code).toBe(0);
+      expect((await client.keyspaceUsage())[0]!.limit).toBeUndefined();
+      expect(await client.command(["DBSIZE"])).toBe(500);
+    });
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}, 400_000);

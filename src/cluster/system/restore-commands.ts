@@ -143,8 +143,9 @@ function restoredKeyspaces(before: KeyspaceMetadata, catalog: Catalog): Keyspace
   });
   live.sort((a, b) => a.id - b.id);
   const { defaultLimit } = catalog;
+  const { defaultLimit: _, ...others } = before;
   return {
-    ...before,
+    ...others,
     version: before.version + 1,
     next: keyspaceId(next),
     live,
