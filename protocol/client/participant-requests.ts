@@ -68,7 +68,7 @@ export const FOUND = unionOf("the result", {
     more: BOOL,
   },
   head: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
-  /** Precedes the result for a key of a keyspace with a size limit: how many bytes a batch may add in its group. 0: it is full. */
+  /** Precedes the result for a key of a keyspace with a size limit: how many bytes a batch may add in its group. 0: it is full; 1: see `NO_ROOM_YET`. */
   room: { bytes: UINT },
 });
 
@@ -144,3 +144,6 @@ const finishBatch = adminRequest({
 export type ParticipantRequest = LockKeys | FinishBatch | ReadKeys;
 
 export const PARTICIPANT_REQUESTS = { lockKeys, finishBatch, readKeys };
+
+/** The room of a group in which steps that could add data must wait for an eviction. */
+export const NO_ROOM_YET = 1;

@@ -3,6 +3,7 @@ import {
   isKeyNeed,
   type KeyNeed,
   type Need,
+  NO_ROOM_YET,
 } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
@@ -153,7 +154,7 @@ export class FetchedKeys implements StoredKeys {
     if (hasFailed || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {
       const fetched = this.#keys.get(need);
-      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) > 0;
+      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) > NO_ROOM_YET;
     });
   }
 

@@ -17,6 +17,7 @@ import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protoco
 import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
+import { NO_ROOM } from "../shard/limits/limited-keyspace.ts";
 import { withoutPop } from "../shard/locks/waiting-writes.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { GroupSessions } from "../shard/state/group-sessions.ts";
@@ -47,6 +48,8 @@ export interface PendingRequest {
   awaited: ShardId | undefined;
   /** How often that has happened. */
   delays: number;
+  /** It waits until then, because its keyspace had no room. */
+  notBeforeMs: number;
   /** It has exceeded the limits of a shared batch, so its first step gets a batch of its own. */
   isAlone: boolean;
   /** The response if its step has too many keys. It then locks nothing, and does not run. */
@@ -141,6 +144,7 @@ export class RequestQueue {
       remembered: undefined,
       awaited: undefined,
       delays: 0,
+      notBeforeMs: 0,
       isAlone: false,
       refusal,
     });
@@ -184,10 +188,12 @@ export class RequestQueue {
   #take(sessions: GroupSessions, admitsAlone: boolean): PendingRequest[] {
     const taken: PendingRequest[] = [];
     const stamps = new Set<string>();
+    const nowMs = this.#deps.env.clock.nowMs();
     let weight = 0;
     this.#remove((pending) => {
       const { stamp } = pending;
       if (taken.length >= BATCH_REQUESTS_MAX || weight >= BATCH_WEIGHT_MAX) return false;
+      if (pending.notBeforeMs > nowMs) return false;
       if (taken[0]?.isAlone || (pending.isAlone && (taken.length > 0 || !admitsAlone))) return false;
       // A second attempt waits for the next batch, and then finds the response of the first.
       const name = `${stamp.session} ${stamp.sequence}`;
@@ -225,7 +231,8 @@ export class RequestQueue {
       if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= nowMs - waitMs) return false;
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
-      failed.push([pending, group === undefined ? NOT_EXECUTED : errorResponse("BLOCKED", message)]);
+      const late = pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;
+      failed.push([pending, group === undefined ? late : errorResponse("BLOCKED", message)]);
       return true;
     });
     for (const [{ sink, requestId }, response] of failed) sink.reply(requestId, response);

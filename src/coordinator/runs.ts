@@ -1,5 +1,6 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
+import { NO_ROOM_YET } from "../../protocol/client/participant-requests.ts";
 import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
 import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
@@ -15,6 +16,7 @@ import { failureResponse } from "../net/request-failure.ts";
 import type { KeyLayout } from "../shard/group-scope.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { loggedBytesOf } from "../shard/write/compact-mutations.ts";
+import { needsRoom } from "../shard/write/group-write.ts";
 import { Overlay } from "../shard/write/overlay.ts";
 import { WriteTransaction } from "../shard/write/write-transaction.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
@@ -22,6 +24,9 @@ import type { FetchedKeys } from "./fetched-keys.ts";
 import { Misses } from "./misses.ts";
 import { ReplayedClock } from "./replayed-clock.ts";
 import type { PendingRequest } from "./request-queue.ts";
+
+/** A request whose keyspace has no room asks again after this time. */
+const ROOM_RETRY_MS = 10;
 
 /** One execution of a request, after those of the requests before it in the batch. */
 export interface Run {
@@ -142,10 +147,21 @@ export class Runs {
   /**
    * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to `guessesMax` times, and
    * assumes that they do not exist. Returns `false`, and adds nothing, if the response would have to hold the revision of an earlier run's
-   * write. Only a participant can assign that revision, so the request must wait for a later batch.
+   * write. Only a participant can assign that revision, so the request must wait for a later batch. So must one that needs an eviction first.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
+    const roomBytes = this.#keys.roomIn(request.keyspace);
+    const mayRun = remembered === undefined && refusal === undefined;
+    if (
+      roomBytes === NO_ROOM_YET &&
+      mayRun &&
+      request.kind !== "query" &&
+      needsRoom(request, this.#deps.runner)
+    ) {
+      pending.notBeforeMs = this.#deps.env.clock.nowMs() + ROOM_RETRY_MS;
+      return false;
+    }
     const transaction = this.#transaction;
     const start = this.mutations.length;
     const index = this.list.length;
@@ -170,7 +186,6 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
-    const roomBytes = this.#keys.roomIn(request.keyspace);
     if (roomBytes > 0) transaction.roomBytes = roomBytes;
     else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;

@@ -20,8 +20,8 @@ export interface CommandRunner {
   ): Uint8Array | ErrorResponse;
   /** The keys that the commands name, and the watched keys with their tokens. */
   declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[];
-  /** Whether the call has a script, or a command that a full keyspace refuses. */
-  mayAddData(request: Call): boolean;
+  /** Whether the first step has a script, or a command that a full keyspace refuses. Without room, a pipeline ends before a later such step. */
+  beginsByAdding(request: Call): boolean;
   /** The blocked clients. */
   readonly waiters: WriteListener;
 }

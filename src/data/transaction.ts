@@ -117,6 +117,8 @@ export interface Transaction extends PageStore {
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;
+  /** Whether the writes so far have used up the room that a size limit leaves. */
+  readonly lacksRoom: boolean;
   /** The log record that the writes so far will form. `undefined`: there are none. */
   readonly record: WrittenRecord | undefined;
 }

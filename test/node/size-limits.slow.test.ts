@@ -37,9 +37,10 @@ const flotilla = (...args: string[]) => cli(addresses(), ...args);
 const usageOf = async (name: string) => (await admin.keyspaceUsage()).find((usage) => usage.name === name)!;
 
 async function database(name: string, node = nodes[0]!): Promise<RespClient> {
-  clients.push(await RespClient.connect(node.port));
-  expect(await clients.at(-1)!.call("SELECT", name)).toBe("+OK");
-  return clients.at(-1)!;
+  const client = await RespClient.connect(node.port);
+  clients.push(client);
+  expect(await client.call("SELECT", name)).toBe("+OK");
+  return client;
 }
 
 async function limit(name: string, whenFull: "refuse" | "evict" | "evict-expiring", bytes = LIMIT) {
@@ -179,19 +180,51 @@ test("evict-expiring removes only keys with an expiry time, and then refuses", a
   expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
 });
 
-test("a leader with old metadata evicts nothing; additions wait, and deletes and pops continue", async () => {
+/** Makes the metadata of the only node seem too old for an eviction. */
+const stallEviction = () =>
+  spyOn(nodes[0]!.node.components!.host.systemReplica, "dataAgeMs").mockReturnValue(2000);
+
+test.each([1, 4])("while %d groups cannot evict, only the steps that could add data wait", async (groups) => {
+  await start(1, { groups });
+  await admin.createKeyspace("jobs");
+  await limit("0", "evict");
+  const [client, spanning, jobs] = [await database("0"), await database("0"), await database("jobs")];
+  const writers = await Promise.all(Array.from({ length: 16 }, () => database("0")));
+  const keys = sets(0, 8).map(([, key]) => key!);
+  await client.pipeline([["RPUSH", "list", "a"], ...keys.map((key) => ["SET", key, ""])]);
+  using stall = stallEviction();
+  const written = writers.map((writer, i) => writer.pipeline(sets(100 * (i + 1), 100)));
+  await eventually("no room is left", 30_000, async () => (await usageOf("default")).bytes >= 1.05 * LIMIT);
+  const mset = ["MSET", ...keys.flatMap((key) => [`new${key}`, "v"])];
+  written.push(spanning.pipeline([mset]));
+  const put = admin.put("same", "v");
+
+  expect(await jobs.call(...mset)).toBe("+OK");
+  expect(await (await admin.keyspace("jobs")).put("same", "v")).toBe(true);
+  expect(await client.call("DEL", ...keys)).toBe(":8");
+  expect((await client.pipeline([["MULTI"], ["LPOP", "list"], ["EXEC"]])).at(-1)).toBe("*1\r\n$1\r\na");
+  client.raw.write(Buffer.from("PERSIST {k}a\r\nDEL {k}a\r\nINCR {k}n\r\n"));
+  expect([await client.next(), await client.next()]).toEqual([":0", ":0"]);
+  expect(await admin.getMany(["same", "{k}n", `new${keys[0]}`])).toEqual([undefined, undefined, undefined]);
+  expect((await usageOf("default")).evictedKeys).toBe(0);
+
+  stall.mockRestore();
+  expect(new Set((await Promise.all(written)).flat())).toEqual(new Set(["+OK"]));
+  expect([await put, await client.next()]).toEqual([true, ":1"]);
+});
+
+test("a victim may have no bytes", async () => {
   await start();
-  await limit("1", "evict");
-  const [writer, client] = [await database("1"), await database("1")];
-  await client.call("RPUSH", "list", "a", "b");
-  using age = spyOn(nodes[0]!.node.components!.host.systemReplica, "dataAgeMs").mockReturnValue(2000);
-  const written = writer.pipeline(sets(0, 1500));
-  await eventually("no room is left", 30_000, async () => (await usageOf("1")).bytes >= 1.05 * LIMIT);
-  const removals = [["DEL", "missing"], ["MULTI"], ["LPOP", "list"], ["EXEC"], ["UNLINK", keyAt(0)]];
-  expect(await client.pipeline(removals)).toEqual([":0", "+OK", "+QUEUED", "*1\r\n$1\r\na", ":1"]);
-  expect((await usageOf("1")).evictedKeys).toBe(0);
-  age.mockRestore();
-  expect(new Set(await written)).toEqual(new Set(["+OK"]));
+  await limit("1", "evict-expiring");
+  const client = await database("1");
+  await client.call("SET", "", "", "EX", "1000");
+  expect((await client.pipeline(sets(0, 1200))).at(-1)).toStartWith(OOM);
+  expect(
+    await client.pipeline([
+      ["EXISTS", ""],
+      ["DEL", keyAt(0)],
+    ]),
+  ).toEqual([":0", ":1"]);
 });
 
 test("a new leader knows the size at once", async () => {

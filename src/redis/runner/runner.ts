@@ -142,11 +142,15 @@ export class RedisRunner implements CommandRunner {
     return declared;
   }
 
-  mayAddData(request: Call): boolean {
-    return stepsOf(request)
-      .flatMap((step) => (isMultiBlock(step) ? step.commands : [step]))
-      .map((args) => commandOf(this.#node, args))
-      .some((command) => command?.mayAddData || command?.isScript);
+  beginsByAdding(request: Call): boolean {
+    return this.#mayAddData(stepsOf(request)[0]!);
+  }
+
+  #mayAddData(step: Step): boolean {
+    return (isMultiBlock(step) ? step.commands : [step]).some((args) => {
+      const command = commandOf(this.#node, args);
+      return command?.mayAddData || command?.isScript;
+    });
   }
 
   /** Executes the steps of a pipeline. The last reply is borrowed from `#reply`. */
@@ -192,6 +196,7 @@ export class RedisRunner implements CommandRunner {
     let abort: ErrorResponse | undefined;
     const { errors } = this.#writer;
     for (const step of steps) {
+      if (replies.length > 0 && transaction.lacksRoom && this.#mayAddData(step)) break;
       this.#reply.reset();
       this.#reports.length = 0;
       execution.savepoint();

@@ -13,6 +13,9 @@ interface Write extends ParkedRequest {
 /** The waits of parked writes, by their arrival. */
 type Waits = Map<number, Wait>;
 
+/** A write of keys is also listed under the first name, and a `clear` under the second. Each waits for the other. */
+const [ANY_KEY, ALL_KEYS] = [" any", " all"];
+
 /**
  * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send several writes of a key without waiting for the responses,
  * so the later ones wait here too. A Redis connection orders its calls by itself.
@@ -22,11 +25,8 @@ export class ParkedWrites<Queued extends Write> {
   /** The number of writes that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
   limitedCount = 0;
   readonly #parked: Parked<Queued>;
-  /** By the name of a key, whatever its keyspace. */
+  /** By `namesOf`. */
   readonly #byKey = new Map<string, Waits>();
-  /** Of all writes that name a key, and of all `clear` requests. */
-  readonly #keyed: Waits = new Map();
-  readonly #clears: Waits = new Map();
 
   constructor(wake: () => void) {
     this.#parked = new Parked(wake);
@@ -42,10 +42,9 @@ export class ParkedWrites<Queued extends Write> {
 
   /** The wait of an earlier write that this one must not overtake. */
   waitBefore({ request, arrival }: Write): Wait | undefined {
-    if (this.#keyed.size === 0 && this.#clears.size === 0) return undefined;
-    if (request.kind === "clear") return earlierIn(this.#keyed, arrival);
-    for (const key of nativeKeysOf(request)) {
-      const wait = earlierIn(this.#byKey.get(nameOfBytes(key)), arrival) ?? earlierIn(this.#clears, arrival);
+    if (this.#byKey.size === 0) return undefined;
+    for (const name of namesOf(request, ALL_KEYS, ANY_KEY)) {
+      const wait = earlierIn(this.#byKey.get(name), arrival);
       if (wait !== undefined) return wait;
     }
     return undefined;
@@ -56,11 +55,8 @@ export class ParkedWrites<Queued extends Write> {
     this.#parked.add(write, wait);
     this.bytes += bytes;
     if (!write.isExempt) this.limitedCount++;
-    if (request.kind === "clear") this.#clears.set(arrival, wait);
-    for (const name of nativeKeysOf(request).map(nameOfBytes)) {
-      this.#keyed.set(arrival, wait);
+    for (const name of namesOf(request, ANY_KEY, ALL_KEYS))
       this.#byKey.set(name, (this.#byKey.get(name) ?? new Map()).set(arrival, wait));
-    }
   }
 
   takeReady(): readonly Queued[] {
@@ -76,15 +72,20 @@ export class ParkedWrites<Queued extends Write> {
     for (const { request, arrival, bytes, isExempt } of writes) {
       this.bytes -= bytes;
       if (!isExempt) this.limitedCount--;
-      this.#keyed.delete(arrival);
-      this.#clears.delete(arrival);
-      for (const name of nativeKeysOf(request).map(nameOfBytes)) {
+      for (const name of namesOf(request, ANY_KEY, ALL_KEYS)) {
         const waits = this.#byKey.get(name);
         if (waits?.delete(arrival) && waits.size === 0) this.#byKey.delete(name);
       }
     }
     return writes;
   }
+}
+
+/** The names of a write within its keyspace: those of its keys and `withKeys`, or `ofClear` for a `clear`. */
+function namesOf(request: GroupWrite, withKeys: string, ofClear: string): readonly string[] {
+  const keys = nativeKeysOf(request).map((key) => `:${nameOfBytes(key)}`);
+  const names = request.kind === "clear" ? [ofClear] : keys.length > 0 ? [...keys, withKeys] : [];
+  return names.map((name) => `${"keyspace" in request ? (request.keyspace ?? 0) : 0}${name}`);
 }
 
 function earlierIn(waits: Waits | undefined, arrival: number): Wait | undefined {

@@ -1,3 +1,4 @@
+import { errorResponse } from "../../../protocol/errors.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { Wait } from "../disk/parked.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -10,6 +11,11 @@ const LOW_SHARE = 0.98;
 const HIGH_SHARE = 1.05;
 /** Far above the budget, writes may add this share of what is evicted. So they continue after a limit was lowered, and the size falls. */
 const REFILLED_SHARE = 0.5;
+
+export const NO_ROOM = errorResponse(
+  "UNAVAILABLE",
+  "the keyspace is above its size limit, and eviction did not make room in time; nothing was done",
+);
 
 /** The size of a group's part of a keyspace, and what the leader does about it. */
 export class LimitedKeyspace {

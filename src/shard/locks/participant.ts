@@ -16,6 +16,7 @@ import {
   type KeyNeed,
   type LockKeys,
   type Need,
+  NO_ROOM_YET,
 } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
@@ -165,7 +166,7 @@ export class Participant {
   #roomFor(need: Need): number {
     const limited = isKeyNeed(need) ? this.#deps.limits?.of(need.keyspace) : undefined;
     if (limited === undefined) return Number.POSITIVE_INFINITY;
-    return limited.isFull ? 0 : Math.max(1, Math.floor(limited.roomBytes));
+    return limited.isFull ? 0 : Math.max(NO_ROOM_YET, Math.floor(limited.roomBytes));
   }
 
   #serves(shard: ShardId): boolean {

@@ -29,6 +29,7 @@ export class ReadTransaction implements Transaction {
   readonly buffers: BufferPool;
   readonly work: Work;
   readonly isFull = false;
+  readonly lacksRoom = false;
   readonly revision = 0;
   readonly record = undefined;
   readonly keptPages = undefined;

@@ -229,7 +229,7 @@ test("at level 2, a command sees a native write that precedes it in its entry", 
     found = fromUtf8(transaction.get(KEY)?.value ?? EMPTY);
     return EMPTY;
   };
-  const runner = { waiters: NO_WAITERS, declaredKeys: () => [], run };
+  const runner = { waiters: NO_WAITERS, declaredKeys: () => [], beginsByAdding: () => true, run };
   const { legacy } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
   const requests = [PUT, { kind: "call", stamp: NO_SESSION } as Call];
   const batch = new CommandBatch(new EntryBuffers(1024));

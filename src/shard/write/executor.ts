@@ -37,6 +37,7 @@ import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { Choice } from "../limits/eviction.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
+import type { LimitedKeyspace } from "../limits/limited-keyspace.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { type OpenEntry, Participant } from "../locks/participant.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
@@ -53,6 +54,7 @@ import {
   type GroupWrite,
   isBatchWrite,
   nativeKeysOf,
+  needsRoom,
 } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
@@ -181,8 +183,7 @@ export class Executor implements EntryBuilder {
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
     if (limited !== undefined) {
-      // Without room, only writes that add nothing get here.
-      if (limited.roomBytes > 0) transaction.roomBytes = limited.roomBytes;
+      transaction.roomBytes = limited.roomBytes;
       if (limited.isFull) transaction.onRefusal = () => this.#deps.limits!.settings.refused(request.keyspace);
     }
     let response: WriteResponse;
@@ -204,14 +205,15 @@ export class Executor implements EntryBuilder {
     return response;
   }
 
-  /** See `CommandRunner.mayAddData`. */
-  mayAddData(request: Call): boolean {
-    try {
-      return this.#deps.runner.mayAddData(request);
-    } catch {
-      // `execute` reports a malformed call.
-      return false;
-    }
+  /** The keyspace for whose eviction or pending writes the request must wait. */
+  lackingRoomFor(request: GroupWrite): LimitedKeyspace | undefined {
+    const { limits, runner } = this.#deps;
+    if (isBatchWrite(request) || request.kind === "openSession" || request.kind === "restoreData")
+      return undefined;
+    const limited = limits?.of(request.keyspace);
+    return limited !== undefined && limited.roomBytes <= 0 && needsRoom(request, runner)
+      ? limited
+      : undefined;
   }
 
   /** See `Participant.read`. `undefined`: the request needs an entry. */
@@ -282,12 +284,12 @@ export class Executor implements EntryBuilder {
     }
   }
 
-  /** Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes that it frees. */
-  evict({ limited, victims }: Choice, batch: CommandBatch): number {
+  /** Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes that it frees; `undefined`: all are in use. */
+  evict({ limited, victims }: Choice, batch: CommandBatch): number | undefined {
     const { data } = this.#deps.machine;
     const { keyspace } = limited.part;
     const transaction = this.#transaction;
-    let bytes = 0;
+    let bytes: number | undefined;
     for (const [shard, ofShard] of Map.groupBy(victims, ({ shard }) => shard)) {
       if (this.#restore.current !== undefined || hasImportMark(this.#overlay, shard)) continue;
       transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
@@ -297,7 +299,7 @@ export class Executor implements EntryBuilder {
         if (entry === undefined || data.lastUse(shard, keyspace, key, entry.revision) !== victim.lastUse)
           continue;
         transaction.evict(key, entry);
-        bytes += victim.bytes;
+        bytes = (bytes ?? 0) + victim.bytes;
         this.#deps.limits!.settings.evicted(keyspace);
       }
       this.#log(NO_SESSION, TRUE, batch);

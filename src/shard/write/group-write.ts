@@ -1,11 +1,12 @@
 import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
-import type { KeyspaceId, Term } from "../../../protocol/ids.ts";
+import type { Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
-import type { WriteRequest } from "../../../protocol/messages.ts";
-import { mayAddData } from "../../data/requests.ts";
+import type { Call, WriteRequest } from "../../../protocol/messages.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
+import { type DataWrite, mayAddData } from "../../data/requests.ts";
 
 /** What the write queue of a group takes. */
 export type GroupWrite = WriteRequest | BatchWrite;
@@ -52,11 +53,15 @@ export function isUrgent(request: GroupWrite): boolean {
   }
 }
 
-/** The keyspaces to which a write may add data, unless it must never wait. */
-export function keyspacesOf(write: GroupWrite): readonly (KeyspaceId | undefined)[] {
-  if (write.kind === "lockKeys") return [...new Set(write.needs.map(({ keyspace }) => keyspace))];
-  if (isBatchWrite(write) || write.kind === "restoreData" || write.kind === "openSession") return [];
-  return (write.kind === "call" ? !isUrgent(write) : mayAddData(write)) ? [write.keyspace] : [];
+/** Whether a write must wait while its keyspace has no room. */
+export function needsRoom(write: DataWrite | Call, runner: Pick<CommandRunner, "beginsByAdding">): boolean {
+  if (write.kind !== "call") return mayAddData(write);
+  try {
+    return !isUrgent(write) && runner.beginsByAdding(write);
+  } catch {
+    // The executor reports a malformed call.
+    return false;
+  }
 }
 
 export function isBatchWrite(write: { readonly kind: string }): write is BatchWrite {

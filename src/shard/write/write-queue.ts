@@ -18,7 +18,7 @@ import { ParkedWrites } from "../disk/parked-writes.ts";
 import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { Eviction } from "../limits/eviction.ts";
-import type { LimitedKeyspace } from "../limits/limited-keyspace.ts";
+import { NO_ROOM } from "../limits/limited-keyspace.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
@@ -26,7 +26,7 @@ import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
 import { type EntryBuilder, mustRunAgain } from "./executor.ts";
-import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent, keyspacesOf } from "./group-write.ts";
+import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent } from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
@@ -76,10 +76,6 @@ const NOT_EXECUTED = errorResponse(
 const HELD_TOO_LONG = errorResponse(
   "UNAVAILABLE",
   "the leader's disk is behind with its compactions, and did not take the write in time; nothing was done",
-);
-const NO_ROOM = errorResponse(
-  "UNAVAILABLE",
-  "the keyspace is above its size limit, and eviction did not make room in time; nothing was done",
 );
 const LEADERSHIP_LOST = errorResponse(
   "TIMEOUT",
@@ -299,12 +295,12 @@ export class WriteQueue {
     const { timeMs, wallMs } = this;
     executor.beginEntry(timeMs, wallMs);
     const bytes = executor.evict(choice, this.#batch);
-    if (bytes === 0) executor.endEntry(undefined);
+    if (bytes === undefined) executor.endEntry(undefined);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#eviction!.proposed(
       choice,
-      bytes === 0 ? undefined : this.#proposeEntry(executor, timeMs, startedMs, []),
-      bytes,
+      bytes === undefined ? undefined : this.#proposeEntry(executor, timeMs, startedMs, []),
+      bytes ?? 0,
     );
   }
 
@@ -374,7 +370,7 @@ export class WriteQueue {
     }
     // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of that key would come first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
-      this.#reply([write], this.#lacksRoom(write.request) === undefined ? ON_DISK : NO_ROOM);
+      this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
@@ -436,7 +432,7 @@ export class WriteQueue {
   /** `next`: the position of the following write in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
-    let wait = this.#parked.waitBefore(write) ?? this.#lacksRoom(request)?.waitForRoom();
+    let wait = this.#parked.waitBefore(write) ?? this.#deps.executor!.lackingRoomFor(request)?.waitForRoom();
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
     else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
@@ -452,18 +448,6 @@ export class WriteQueue {
       // Store a copy, because the write may return to the queue while the original is still in it.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
-  }
-
-  /** The keyspace for whose eviction or pending writes the request must wait. */
-  #lacksRoom(request: GroupWrite): LimitedKeyspace | undefined {
-    const limits = this.#deps.sizeLimits;
-    if (limits === undefined || limits.isEmpty) return undefined;
-    const lacking = keyspacesOf(request)
-      .map((keyspace) => limits.of(keyspace))
-      .find((limited) => limited !== undefined && limited.roomBytes <= 0);
-    return lacking && (request.kind !== "call" || this.#deps.executor!.mayAddData(request))
-      ? lacking
-      : undefined;
   }
 
   #unpark(writes: readonly QueuedWrite[]): void {

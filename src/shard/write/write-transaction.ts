@@ -61,7 +61,7 @@ export class WriteTransaction implements Transaction {
   wallMs = 0;
   /** To be set after `begin` if the keyspace is full. `expectRoom` calls it before it throws. */
   onRefusal: (() => void) | undefined;
-  /** To be set after `begin` if the keyspace has a size limit. A pipeline ends once `addedBytes` reaches it. */
+  /** To be set after `begin` if the keyspace has a size limit. See `lacksRoom`. */
   roomBytes = Number.POSITIVE_INFINITY;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;
@@ -176,12 +176,15 @@ export class WriteTransaction implements Transaction {
 
   /** About the most bytes by which the transaction makes its keyspace grow. */
   get addedBytes(): number {
-    return this.#savedLoggedBytes + this.#loggedBytes + this.editedBytes;
+    return this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes + this.editedBytes;
+  }
+
+  get lacksRoom(): boolean {
+    return this.addedBytes >= this.roomBytes;
   }
 
   get isFull(): boolean {
     return (
-      this.addedBytes >= this.roomBytes ||
       this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes >= FULL_LOGGED_BYTES ||
       this.editedBytes >= FULL_EDITED_BYTES
     );

@@ -16,6 +16,7 @@ export const NO_WAITERS: CommandRunner["waiters"] = { follow() {}, executed() {}
 const APPENDING: CommandRunner = {
   waiters: NO_WAITERS,
   declaredKeys: ({ key }) => [{ key }],
+  beginsByAdding: () => true,
   run({ key, commands }, transaction) {
     transaction.splice(key, transaction.get(key)?.value.length ?? 0, 0, commands, NO_EVENT);
     return transaction.get(key)!.value;

@@ -61,6 +61,7 @@ export class Hosts {
   /** Executes the Redis commands of all shards. */
   readonly waiters = NO_WAITERS;
   readonly declaredKeys = () => [];
+  readonly beginsByAdding = () => true;
   run: CommandRunner["run"] = ({ commands }) => commands;
   readonly logBytesMax: number;
   readonly prepare: (member: Member) => void;

@@ -24,6 +24,7 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
   const runner = {
     waiters: NO_WAITERS,
     declaredKeys: () => [],
+    beginsByAdding: () => true,
     run: (_request: unknown, transaction: Transaction) => {
       const result = current(transaction);
       const reply = result instanceof Uint8Array ? result : new Uint8Array(0);
