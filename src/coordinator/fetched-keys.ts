@@ -3,7 +3,6 @@ import {
   isKeyNeed,
   type KeyNeed,
   type Need,
-  NO_ROOM_YET,
 } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
@@ -150,11 +149,11 @@ export class FetchedKeys implements StoredKeys {
   }
 
   /** Whether the run would have been the same with all that is fetched now. */
-  confirms({ guesses, others, hasFailed }: Misses): boolean {
+  confirms({ guesses, others, hasFailed, roomBytes }: Misses): boolean {
     if (hasFailed || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {
       const fetched = this.#keys.get(need);
-      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) > NO_ROOM_YET;
+      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) >= roomBytes;
     });
   }
 

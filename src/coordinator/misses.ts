@@ -12,11 +12,14 @@ export class Misses {
   readonly guesses = new KeyMap<KeyNeed>();
   /** Values, pages, scans and the locks of whole shards. */
   readonly others: Need[] = [];
+  /** The room that the run has assumed in its keyspace. The group of a guessed key may turn out to have less. */
+  readonly roomBytes: number;
   #guessesLeft: number;
   #errors = 0;
 
   /** A script may loop on a wrong guess, so the run ends after `guessesMax` reads of unfetched keys. */
-  constructor(guessesMax: number) {
+  constructor(guessesMax: number, roomBytes = Number.POSITIVE_INFINITY) {
+    this.roomBytes = roomBytes;
     this.#guessesLeft = guessesMax;
   }
 

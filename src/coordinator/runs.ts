@@ -166,7 +166,7 @@ export class Runs {
     const start = this.mutations.length;
     const index = this.list.length;
     const repeatsFrom = this.#firstInDoubt?.index ?? index;
-    const misses = new Misses(guessesMax);
+    const misses = new Misses(guessesMax, roomBytes);
     const steps = { count: 0, isStrict: false, end: start };
     const stepEnded = (isDivisible: boolean): void => this.#addStep(steps, isDivisible);
     const clock = this.#clockOf(pending);
@@ -209,7 +209,7 @@ export class Runs {
     const share = Math.max(
       bytes / FULL_LOGGED_BYTES,
       transaction.editedBytes / FULL_EDITED_BYTES,
-      transaction.addedBytes / transaction.roomBytes,
+      roomBytes > NO_ROOM_YET ? transaction.addedBytes / roomBytes : 0,
     );
     this.list.push({
       pending,

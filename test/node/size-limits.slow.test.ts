@@ -195,6 +195,8 @@ test.each([1, 4])("while %d groups cannot evict, only the steps that could add d
   using stall = stallEviction();
   const written = writers.map((writer, i) => writer.pipeline(sets(100 * (i + 1), 100)));
   await eventually("no room is left", 30_000, async () => (await usageOf("default")).bytes >= 1.05 * LIMIT);
+  // Steps across groups have a little more room, which this one uses up.
+  if (groups > 1) await spanning.call("MSET", ...sets(5000, 200).flatMap((set) => set.slice(1)));
   const mset = ["MSET", ...keys.flatMap((key) => [`new${key}`, "v"])];
   written.push(spanning.pipeline([mset]));
   const put = admin.put("same", "v");
@@ -211,6 +213,34 @@ test.each([1, 4])("while %d groups cannot evict, only the steps that could add d
   stall.mockRestore();
   expect(new Set((await Promise.all(written)).flat())).toEqual(new Set(["+OK"]));
   expect([await put, await client.next()]).toEqual([true, ":1"]);
+});
+
+test("steps across groups get room while other writes keep a cache full", async () => {
+  await start(1, { groups: 8 });
+  await limit("0", "evict", 4 * LIMIT);
+  let [next, isDone] = [0, false];
+  const load = Array.from({ length: 16 }, async () => {
+    for (const writer = await database("0"); !isDone; ) await writer.pipeline(sets(100 * next++, 100));
+  });
+  await eventually("keys are evicted", 60_000, async () => (await usageOf("default")).evictedKeys > 1000);
+  const client = await database("0");
+  const replies: string[] = [];
+  for (let i = 0; i < 5; i++)
+    replies.push(await client.call("MSET", ...sets(20 * i, 20).flatMap(([, key]) => [key!, "v"])));
+  isDone = true;
+  await Promise.all(load);
+  expect(new Set(replies)).toEqual(new Set(["+OK"]));
+});
+
+test("scripts that declare no keys stay within the limit", async () => {
+  await start(1, { groups: 4 });
+  await limit("0", "refuse");
+  const script = "for i = 2, #ARGV do redis.call('set', ARGV[i], ARGV[1]) end";
+  const writers = await Promise.all(Array.from({ length: 64 }, () => database("0")));
+  await writers[0]!.pipeline(sets(0, 900));
+  const keys = (i: number) => sets(1000 + 8 * i, 8).map(([, key]) => key!);
+  await Promise.all(writers.map((writer, i) => writer.call("EVAL", script, "0", VALUE, ...keys(i))));
+  expect(await sizeOf(writers[0]!)).toBeWithin(0.9 * LIMIT, 1.1 * LIMIT);
 });
 
 test("a victim may have no bytes", async () => {

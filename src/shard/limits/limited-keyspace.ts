@@ -9,6 +9,8 @@ import { type KeyspacePart, type Victim, Victims } from "./victims.ts";
 const LOW_SHARE = 0.98;
 /** Writes wait while the applied and the pending ones may together exceed this share of the budget. */
 const HIGH_SHARE = 1.05;
+/** Steps across groups may add this share more. They need room in all their groups at once, and waiting writes take any that appears. */
+const COORDINATOR_SHARE = 0.02;
 /** Far above the budget, writes may add this share of what is evicted. So they continue after a limit was lowered, and the size falls. */
 const REFILLED_SHARE = 0.5;
 
@@ -61,6 +63,10 @@ export class LimitedKeyspace {
     if (this.isFull || !this.#isCounted) return Number.POSITIVE_INFINITY;
     const ceiling = Math.max(HIGH_SHARE * this.part.bytes, this.#allowedBytes ?? 0);
     return ceiling - this.bytes - this.#unappliedBytes();
+  }
+
+  get coordinatorRoomBytes(): number {
+    return this.roomBytes + COORDINATOR_SHARE * this.part.bytes;
   }
 
   /** Returns whether all keys are counted. */

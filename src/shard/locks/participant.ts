@@ -166,7 +166,7 @@ export class Participant {
   #roomFor(need: Need): number {
     const limited = isKeyNeed(need) ? this.#deps.limits?.of(need.keyspace) : undefined;
     if (limited === undefined) return Number.POSITIVE_INFINITY;
-    return limited.isFull ? 0 : Math.max(NO_ROOM_YET, Math.floor(limited.roomBytes));
+    return limited.isFull ? 0 : Math.max(NO_ROOM_YET, Math.floor(limited.coordinatorRoomBytes));
   }
 
   #serves(shard: ShardId): boolean {
