@@ -191,7 +191,7 @@ export function clusterSamples(address: string): ClusterSamples {
     createKeyspace: ["sample", { mode: "quorum", read: "one", write: 1, conflicts: "lww", sloppy: false }],
     listKeyspaces: [],
     changeKeyspace: ["sample", { read: "all", write: "quorum" }],
-    limitKeyspace: ["default", { bytes: 2 ** 40, whenFull: "evict" }],
+    limitKeyspace: ["7", { bytes: 2 ** 40, whenFull: "evict" }],
     keyspaceUsage: [],
     dropKeyspace: ["sample"],
     setUser: ["sample", ["on", "~sample:*"]],
