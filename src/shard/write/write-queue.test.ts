@@ -19,7 +19,13 @@ function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "t
     clock: new VirtualClock(),
     buffers: new EntryBuffers(4096),
     limits: { entryBytesMax: 1024 },
-    executor: { reset: () => {}, beginEntry: () => true, endEntry: () => {}, execute },
+    executor: {
+      reset: () => {},
+      beginEntry: () => true,
+      endEntry: () => {},
+      lackingRoomFor: () => undefined,
+      execute,
+    },
     stats: { errors: 0 },
     disk,
   };
