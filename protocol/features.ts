@@ -99,6 +99,10 @@ export const LEVELS = [
       "repeatedQueries",
       /** Keyspaces may have a size limit, and the state of a group holds their counters. */
       "sizeLimits",
+      /** Every node knows the commands and options that Redis 8.8 and Valkey 9.1 added. */
+      "redis8",
+      /** A node may join in place of another one, and automatic splits can be turned off. */
+      "replacements",
     ],
   },
 ] as const satisfies readonly {
