@@ -29,7 +29,7 @@ const KILLS = 3;
 const { PEERS } = process.env;
 const chosen = furtherPeers().filter(({ name }) => PEERS === "all" || name === (PEERS ?? usualPeer?.name));
 
-/** What the import has told the source that it has applied. */
+/** What the import has told the source that it has applied. It reports 1 until it has applied a write. */
 async function acknowledged({ client }: Peer): Promise<number> {
   const offsets = [...(await client.call("INFO", "replication")).matchAll(/^slave\d.*offset=(\d+)/gm)];
   return Math.max(0, ...offsets.map(([, offset]) => Number(offset)));
@@ -73,7 +73,7 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
           await eventually(
             "an attached import",
             60_000,
-            async () => follow.process.exitCode !== null || (await acknowledged(redis)) > 0,
+            async () => follow.process.exitCode !== null || (await acknowledged(redis)) > 1,
           );
           const before = await acknowledged(redis);
           const node = kill === 1 ? await cluster.busiestLeader() : undefined;

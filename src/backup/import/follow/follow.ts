@@ -12,7 +12,7 @@ import type { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { type Job, JobError } from "../../job.ts";
-import { openTemporaryFile } from "../redis/redis-link.ts";
+import { isUnreachable, openTemporaryFile } from "../redis/redis-link.ts";
 import { parseRedisUrl } from "../redis/redis-url.ts";
 import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { Applier } from "./applier.ts";
@@ -38,8 +38,6 @@ export interface FollowResult {
 }
 
 const CAUGHT_UP_MS = 1000;
-/** The cut-over fails if the source takes a write during this time. */
-const QUIET_MS = 500;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
 
@@ -273,14 +271,10 @@ class Run {
       if ((await source.facts(0)).isStale)
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
-      const { clientWrites } = follower;
-      for (const endMs = job.env.clock.nowMs() + QUIET_MS; job.env.clock.nowMs() < endMs; )
-        await follower.round();
-      await follower.catchUp();
-      if (follower.clientWrites > clientWrites)
+      if (!(await follower.isSourceQuiet()))
         throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
     } catch (cause) {
-      if (!(cause instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(cause.code))) throw cause;
+      if (!isUnreachable(cause)) throw cause;
       const advice = "Run the command again, or keep the copy as it is with --detach";
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }

@@ -2,6 +2,7 @@
 import { type Job, JobError, waited } from "../../job.ts";
 import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
+import { dueTimeOf } from "./due-time.ts";
 import type { Position } from "./marks.ts";
 import type { Replica } from "./replica.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
@@ -23,17 +24,20 @@ export interface FollowerParts {
 const ROUND_MS = 50;
 const SAVE_EVERY_MS = 250;
 const SLOTS_EVERY_MS = 1000;
-/** What a source sends when its keys or fields expire. */
-const EXPIRY_COMMANDS = ["DEL", "UNLINK", "HDEL"];
+/** The source counts as quiet if it takes no write for this long. */
+const QUIET_MS = 500;
+/** The clock of a replica may be behind that of the primary whose keys expire, and Redis 6.2 gives the copy later deadlines. */
+const DEADLINE_ERROR_MS = 1000;
 
 export class Follower {
-  /** The number of writes so far, and of those that expiry cannot have caused. */
+  /** The number of writes so far. */
   writes = 0;
-  clientWrites = 0;
   readonly #parts: FollowerParts;
   readonly #readers: readonly UnitReader[];
   /** When the oldest bytes of the current round arrived. */
   #roundReceivedMs: number | undefined;
+  /** From `isSourceQuiet` on, the latest result of `dueTimeOf`. */
+  #dueMs: number | undefined;
   #savedMs = 0;
   #haveSlotsMoved = false;
 
@@ -74,6 +78,15 @@ export class Follower {
     }
   }
 
+  /** Follows for a moment, catches up, and tells whether expiry explains all writes of that time. */
+  async isSourceQuiet(): Promise<boolean> {
+    const { job, source } = this.#parts;
+    this.#dueMs = 0;
+    for (const endMs = job.env.clock.nowMs() + QUIET_MS; job.env.clock.nowMs() < endMs; ) await this.round();
+    await this.catchUp();
+    return this.#dueMs <= (await source.facts(0)).wallMs + DEADLINE_ERROR_MS;
+  }
+
   /** Applies what has arrived, and then waits a moment unless more is waiting. */
   async round(): Promise<void> {
     const { job, target, applier, replicas } = this.#parts;
@@ -86,8 +99,9 @@ export class Follower {
     const { units, isFull } = this.#read();
     if (units.length > 0) {
       target.state = { ...target.state!, positions: before };
+      if (this.#dueMs !== undefined) this.#dueMs = Math.max(this.#dueMs, await dueTimeOf(units, target));
       await applier.apply(units);
-      this.#count(units);
+      for (const { writes } of units) this.writes += writes.length;
     } else await this.#saveIfDue();
     this.#roundReceivedMs = undefined;
     for (const [primary, replica] of replicas.entries()) {
@@ -136,13 +150,6 @@ export class Follower {
     target.state = { ...target.state!, positions };
     await target.save();
     this.#savedMs = job.env.clock.nowMs();
-  }
-
-  #count(units: readonly Unit[]): void {
-    for (const { writes } of units) {
-      this.writes += writes.length;
-      for (const { name } of writes) if (!EXPIRY_COMMANDS.includes(name)) this.clientWrites++;
-    }
   }
 
   async #watchSlots(): Promise<void> {

@@ -3,7 +3,8 @@ import type { FileHandle } from "../../../env/env.ts";
 import { concatBytes, equalBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../../job.ts";
-import { ErrorReply, type RedisLink } from "../redis/redis-link.ts";
+import { ErrorReply, isUnreachable, type RedisLink } from "../redis/redis-link.ts";
+import { factsOf } from "../redis/redis-server.ts";
 import type { Position } from "./marks.ts";
 import { Spool } from "./spool.ts";
 
@@ -71,7 +72,7 @@ export class Replica {
   /** Tells the primary how much the target has, so that WAIT counts the copy as a replica. */
   acknowledge(offset = this.#appliedOffset): void {
     this.#appliedOffset = offset;
-    if (this.#isStreaming) this.#link.send([["REPLCONF", "ACK", `${offset}`]]);
+    if (this.#isStreaming) this.#link.send([acknowledgementOf(offset)]);
   }
 
   closeSnapshot(): void {
@@ -113,6 +114,7 @@ export class Replica {
     const { job } = this.#deps;
     await this.snapshot;
     void this.#acknowledgeRegularly();
+    void this.#leaveAtShutdown();
     for (;;) {
       this.#isStreaming = true;
       this.acknowledge();
@@ -144,7 +146,7 @@ export class Replica {
 
   async #reconnect(): Promise<void> {
     const { job } = this.#deps;
-    for (;;) {
+    for (let reported = ""; ; ) {
       // Also before the first attempt, in case the primary closes each connection at once.
       await waited(job, RECONNECT_DELAY_MS, job.signal);
       job.signal.throwIfAborted();
@@ -157,7 +159,12 @@ export class Replica {
         this.replicationId = origin.replicationId;
         return;
       } catch (error) {
-        if (!(error instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(error.code))) throw error;
+        if (!isUnreachable(error)) throw error;
+        if (error.message !== reported)
+          job.warn(
+            `${error.message}; still trying. If a Sentinel has failed over, run the command with the new primary`,
+          );
+        reported = error.message;
       }
     }
   }
@@ -167,6 +174,30 @@ export class Replica {
     const { job } = this.#deps;
     while (await waited(job, ACKNOWLEDGE_EVERY_MS, job.signal)) this.acknowledge();
   }
+
+  /** A primary that shuts down waits until each replica has acknowledged its exact offset, or has disconnected. */
+  async #leaveAtShutdown(): Promise<void> {
+    const { job, connect } = this.#deps;
+    while (await waited(job, ACKNOWLEDGE_EVERY_MS, job.signal)) {
+      if (!this.#isStreaming) continue;
+      try {
+        using link = await connect();
+        const { isShuttingDown, replication } = await factsOf(link);
+        if (isShuttingDown && this.#receivedOffset >= replication.offset) this.#link[Symbol.dispose]();
+      } catch (error) {
+        // The stream reports a primary that does not answer.
+        if (!(error instanceof JobError)) throw error;
+      }
+    }
+  }
+}
+
+/**
+ * FAILOVER promotes the first replica whose acknowledged offset equals that of the primary, so the import reports one byte less. WAIT still
+ * succeeds, because it appends its request for acknowledgements to the stream. A new primary has the offset 0, and no stream has just one byte.
+ */
+function acknowledgementOf(offset: number): string[] {
+  return ["REPLCONF", "ACK", `${Math.max(1, offset - 1)}`];
 }
 
 async function synchronize(
@@ -180,7 +211,9 @@ async function synchronize(
     if (capabilities instanceof ErrorReply && /^(NOPERM|ERR unknown command)/.test(capabilities.text))
       throw refusalOf(link, capabilities.text);
     await link.call("REPLCONF", "version", VALKEY_VERSION);
-    link.send([["PSYNC", from?.replicationId ?? "?", `${from === undefined ? -1 : from.offset + 1}`]]);
+    const request = ["PSYNC", from?.replicationId ?? "?", `${from === undefined ? -1 : from.offset + 1}`];
+    // Until the first acknowledgement, the primary assumes the offset 0.
+    link.send([request, acknowledgementOf(0)]);
     let reply = await link.line();
     // A primary sends empty lines while it prepares a snapshot.
     while (reply === "" && from === undefined) reply = await link.line();

@@ -125,8 +125,9 @@ export class Target {
   }
 
   /** For a command that may be repeated, and that no transaction can hold. */
-  run<Reply>(command: Words): Promise<Reply> {
-    return retrying(this.#job, () => this.#default.client.commandBytes<Reply>(command));
+  async run<Reply>(command: Words, database = 0): Promise<Reply> {
+    const { client } = await this.database(database);
+    return retrying(this.#job, () => client.commandBytes<Reply>(command));
   }
 
   /** What another run has stored in shard 0. This does not disturb that run. */

@@ -223,6 +223,11 @@ export class RedisLink {
   }
 }
 
+/** Whether another connection may succeed. */
+export function isUnreachable(error: unknown): error is JobError {
+  return error instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(error.code);
+}
+
 /** The open file has no name, and so nothing remains however the process ends. */
 export function openTemporaryFile({ env: { fs, random } }: Job, directory: string): FileHandle {
   const path = `${directory}/flotilla-import-${random.below(2 ** 32)}`;

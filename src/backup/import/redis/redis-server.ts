@@ -12,6 +12,12 @@ export interface ServerFacts {
   readonly isRedis7: boolean;
   /** A replica that has lost its primary. */
   readonly isStale: boolean;
+  /** The server has paused writes, and waits for its replicas before it exits. */
+  readonly isShuttingDown: boolean;
+  /** The server's clock, in milliseconds since the Unix epoch. */
+  readonly wallMs: number;
+  /** Changes when the server restarts. */
+  readonly runId: string;
   /** The number of keys in each database that has any. */
   readonly keys: ReadonlyMap<number, number>;
   /** `formerId` and `forkOffset`: the id before its last change, as in a failover, and how much of the stream the server had then. */
@@ -59,6 +65,9 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
     isCluster: mode === "cluster",
     isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
     isStale: /^master_link_status:down/m.test(info),
+    isShuttingDown: /^shutdown_in_milliseconds:/m.test(info),
+    wallMs: Number(/^server_time_usec:(\d+)/m.exec(info)?.[1] ?? 0) / 1000,
+    runId: /^run_id:(\w+)/m.exec(info)?.[1] ?? "",
     keys: new Map(databases.map(([, database, keys]) => [Number(database), Number(keys)])),
     replication: {
       id: /^master_replid:(\w+)/m.exec(info)?.[1] ?? "",

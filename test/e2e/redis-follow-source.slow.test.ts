@@ -1,0 +1,156 @@
+/** `import --follow` must not harm its source, and must tell the source's own deletions from those of clients. */
+import { afterEach, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CommandProcess } from "../support/command-process.ts";
+import { eventually } from "../support/eventually.ts";
+import { FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { freePorts } from "../support/free-port.ts";
+import { empty } from "../support/redis-round-trip.ts";
+import { furtherPeers, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const WAIT_MS = 20_000;
+const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
+const programs = furtherPeers().filter(({ name, version }) => name === usualPeer?.name || version >= 8);
+
+const reports = ({ client }: Peer, text: string): Promise<boolean> =>
+  eventually(text, WAIT_MS, async () => (await client.call("INFO")).includes(text));
+
+async function ask(port: number, ...words: Word[]): Promise<string> {
+  using client = await RespClient.connect(port);
+  return await client.call(...words);
+}
+
+const copied = (key: string): Promise<boolean> =>
+  eventually(key, WAIT_MS, async () => (await ask(cluster().nodes[0]!.port, "EXISTS", key)) === ":1");
+
+afterEach(() => empty(cluster()));
+
+describe.each(programs.map((program) => [program.name, program] as const))("following %s", (_, program) => {
+  const start = (...options: string[]): Promise<Peer> => startPeer(program, ...SOURCE_OPTIONS, ...options);
+  const replicaOf = ({ port }: Peer): Promise<Peer> => start("--replicaof", "127.0.0.1", `${port}`);
+
+  test("FAILOVER chooses the real replica, and the import continues", async () => {
+    await using primary = await start();
+    await using follow = new FollowProcess(cluster(), primary.url);
+    await follow.says(/caught up/);
+    await using replica = await replicaOf(primary);
+    await reports(replica, "master_link_status:up");
+    expect(
+      await run(primary.client, [["SET", "before", "1"], ["WAIT", "2", `${WAIT_MS}`], ["FAILOVER"]]),
+    ).toEqual(["+OK", ":2", "+OK"]);
+    await reports(replica, "role:master");
+    await run(replica.client, [["SET", "after", "1"]]);
+    await copied("after");
+    await follow.complete();
+  }, 60_000);
+
+  test("FAILOVER does not choose the import of a server that has replicated nothing yet", async () => {
+    await using primary = await start("--repl-ping-replica-period", "3600");
+    await using follow = new FollowProcess(cluster(), primary.url);
+    await follow.says(/caught up/);
+    await run(primary.client, [["FAILOVER", "TIMEOUT", "300"]]);
+    await reports(primary, "master_failover_state:no-failover");
+    expect(await primary.client.call("SET", "k", "v")).toBe("+OK");
+  }, 60_000);
+
+  test("WAIT counts the import once the copy has the write, and SHUTDOWN does not wait for its timeout", async () => {
+    await using primary = await start("--shutdown-timeout", "3600");
+    await using follow = new FollowProcess(cluster(), primary.url);
+    await follow.says(/caught up/);
+    for (const count of ["1", "2", "3"]) {
+      await run(primary.client, [["INCR", "n"]]);
+      expect(await primary.client.call("WAIT", "1", `${WAIT_MS}`)).toBe(":1");
+      expect(await ask(cluster().nodes[0]!.port, "GET", "n")).toBe(`$1\r\n${count}`);
+    }
+    await run(primary.client, [["SET", "last", "1"]]);
+    void ask(primary.port, "SHUTDOWN").catch(() => undefined);
+    try {
+      await follow.says(/connection refused/);
+    } finally {
+      await ask(primary.port, "SHUTDOWN", "NOW").catch(() => undefined);
+    }
+    await copied("last");
+  }, 60_000);
+
+  test("a Sentinel promotes the real replica, and the import continues with its address", async () => {
+    await using primary = await start();
+    await using first = new FollowProcess(cluster(), primary.url);
+    await first.says(/caught up/);
+    await using replica = await replicaOf(primary);
+    await reports(replica, "master_link_status:up");
+    await run(primary.client, [
+      ["SET", "before", "1"],
+      ["WAIT", "2", `${WAIT_MS}`],
+    ]);
+    const directory = mkdtempSync(join(tmpdir(), "flotilla-sentinel-"));
+    const port = freePorts(1)[0]!;
+    writeFileSync(
+      join(directory, "sentinel.conf"),
+      `port ${port}\nbind 127.0.0.1\nsentinel monitor main 127.0.0.1 ${primary.port} 1\nsentinel down-after-milliseconds main 2000\n`,
+    );
+    const sentinel = new CommandProcess([program.path, "sentinel.conf", "--sentinel"], directory);
+    try {
+      await sentinel.says(/\+sdown slave 127.0.0.1:0 /);
+      await ask(primary.port, "SHUTDOWN", "NOW").catch(() => undefined);
+      await sentinel.says(new RegExp(`\\+switch-master .* ${replica.port}\n`));
+      await first.says(/connection refused.* new primary/);
+      await run(replica.client, [["SET", "after", "1"]]);
+      await using second = new FollowProcess(cluster(), replica.url);
+      await second.complete();
+      expect(second.err).toContain("continuing the import");
+      await copied("after");
+      expect(await ask(port, "SENTINEL", "REPLICAS", "main")).toContain("127.0.0.1:0");
+      await ask(port, "SENTINEL", "RESET", "main");
+      expect(await ask(port, "SENTINEL", "REPLICAS", "main")).not.toContain("127.0.0.1:0");
+    } finally {
+      await sentinel.kill();
+      rmSync(directory, { recursive: true });
+    }
+  }, 60_000);
+
+  test("the copy is not complete while clients delete keys or fields that have not expired", async () => {
+    await using redis = await start();
+    const fill = `
+      for i = 1, 3000 do
+        redis.call('SET', 'token' .. i, 1)
+        redis.call('SET', 'session' .. i, 1, 'EX', 3600)
+        redis.call('HSET', 'hash', i, 1)
+      end`;
+    await run(redis.client, [["EVAL", fill, "0"]]);
+    for (const deletion of ["GETDEL token", "UNLINK session", "HDEL hash "]) {
+      await using follow = new FollowProcess(cluster(), redis.url);
+      await follow.says(/caught up/);
+      follow.process.kill("SIGINT");
+      let count = 0;
+      await eventually("the end of the import", WAIT_MS, async () => {
+        await run(redis.client, [`${deletion}${++count}`.split(" ")]);
+        return follow.process.exitCode !== null;
+      });
+      expect(await follow.exitCode(), deletion).toBe(1);
+      expect(follow.err).toContain("still takes writes");
+    }
+  }, 90_000);
+
+  test("the copy is complete although keys and fields expire, also if the source is a replica", async () => {
+    await using primary = await start("--hz", "100");
+    await using replica = await replicaOf(primary);
+    await reports(replica, "master_link_status:up");
+    await using follow = new FollowProcess(cluster(), replica.url);
+    await follow.says(/caught up/);
+    // Redis 7.2 refuses HPEXPIRE.
+    const fill = `
+      for i = 1, 600 do
+        redis.call('SET', 'key' .. i, 1, 'PX', 20 * i)
+        redis.call('HSET', 'hash' .. i, 'f', 1)
+        redis.pcall('HPEXPIRE', 'hash' .. i, 20 * i, 'FIELDS', 1, 'f')
+      end
+      redis.call('SET', 'last', 1)`;
+    await run(primary.client, [["EVAL", fill, "0"]]);
+    await copied("last");
+    await follow.complete();
+  }, 60_000);
+});
