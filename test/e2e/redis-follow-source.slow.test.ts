@@ -98,7 +98,8 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await ask(primary.port, "SHUTDOWN", "NOW").catch(() => undefined);
       await sentinel.says(new RegExp(`\\+switch-master .* ${replica.port}\n`));
       await first.says(/connection refused.* new primary/);
-      await run(replica.client, [["SET", "after", "1"]]);
+      // The Sentinel has closed the connections of the replica's clients.
+      expect(await ask(replica.port, "SET", "after", "1")).toBe("+OK");
       await using second = new FollowProcess(cluster(), replica.url);
       await second.complete();
       expect(second.err).toContain("continuing the import");
@@ -111,6 +112,63 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       rmSync(directory, { recursive: true });
     }
   }, 60_000);
+
+  test("the import waits for a server with a password that has no room for another client", async () => {
+    await using redis = await start();
+    await run(redis.client, [["CONFIG", "SET", "requirepass", "secret"]]);
+    await using follow = new FollowProcess(cluster(), `redis://:secret@127.0.0.1:${redis.port}`);
+    await follow.says(/caught up/);
+    await run(redis.client, [
+      ["CONFIG", "SET", "maxclients", "1"],
+      ["CLIENT", "KILL", "TYPE", "replica"],
+    ]);
+    await follow.says(/max number of clients reached; still trying/);
+    await run(redis.client, [
+      ["CONFIG", "SET", "maxclients", "100"],
+      ["SET", "k", "v"],
+    ]);
+    await copied("k");
+    await follow.complete();
+  }, 60_000);
+
+  test("a snapshot that the server breaks off names the limit for its buffer", async () => {
+    await using redis = await start("--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb");
+    await run(redis.client, [
+      ["DEBUG", "POPULATE", "300"],
+      ["CONFIG", "SET", "client-output-buffer-limit", "replica 64kb 0 0"],
+    ]);
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await reports(redis, "rdb_bgsave_in_progress:1");
+    await run(redis.client, [["SET", "large", "x".repeat(1_000_000)]]);
+    expect(await follow.exitCode()).toBe(1);
+    expect(follow.err).toMatch(/its log says why.*client-output-buffer-limit replica/);
+  }, 60_000);
+
+  test.skipIf(!program.name.startsWith("Valkey"))(
+    "late deadlines are reduced as in a snapshot",
+    async () => {
+      await using redis = await start();
+      await using follow = new FollowProcess(cluster(), redis.url);
+      await follow.says(/caught up/);
+      await run(
+        redis.client,
+        [
+          "HSET h a 1 b 1 c 1 d 1",
+          "HEXPIREAT h 253402300799 FIELDS 1 a",
+          "HEXPIRE h 99999999999 NX FIELDS 1 b",
+          "HGETEX h EX 99999999999 FIELDS 1 c",
+          "HSETEX h FXX EXAT 253402300799 FIELDS 1 d 2",
+          "SET s 1 PXAT 9000000000000000000",
+          "PEXPIREAT h 9000000000000000000",
+        ].map((line) => line.split(" ")),
+      );
+      await follow.complete();
+      expect(await ask(cluster().nodes[0]!.port, "HPEXPIRETIME", "h", "FIELDS", "4", ..."abcd")).toBe(
+        `*4${`\r\n:${2 ** 46 - 1}`.repeat(4)}`,
+      );
+    },
+    60_000,
+  );
 
   test("the copy is not complete while clients delete keys or fields that have not expired", async () => {
     await using redis = await start();

@@ -1,5 +1,6 @@
 /** Converts the form in which a source propagates a command into commands that the target accepts, and that have the same effect later. */
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 import { inPieces, restoring } from "./value-commands.ts";
 
@@ -40,12 +41,23 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
       const deadlineMs = isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!);
       return [restoring(args[1]!, args[3]!, deadlineMs)];
     }
+    case "HPEXPIREAT":
+      return [withFieldDeadline(args, 2)];
+    case "HSETEX": {
+      const option = args.findIndex((word, at) => at > 1 && ["PXAT", "FIELDS"].includes(upper(word)));
+      return [upper(args[option]) === "PXAT" ? withFieldDeadline(args, option + 1) : args];
+    }
     case "XADD":
     case "XTRIM":
       return [withPlainTrimming(args)];
     default:
       return divided(name, args);
   }
+}
+
+/** Reduces a deadline of Valkey as the reader of its snapshot does. */
+function withFieldDeadline(args: Words, at: number): Words {
+  return args.toSpliced(at, 1, ...wordsOf(fieldDeadlineOf(Number(upper(args[at])))));
 }
 
 /**

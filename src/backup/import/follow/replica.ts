@@ -57,7 +57,7 @@ export class Replica {
     this.replicationId = origin.replicationId;
     this.firstOffset = origin.offset;
     this.#receivedOffset = origin.offset;
-    this.snapshot = isFull ? this.#receiveSnapshot() : undefined;
+    this.snapshot = isFull ? duringSnapshot(link, this.#receiveSnapshot()) : undefined;
     this.#follow().catch((error) => {
       this.failure = error;
     });
@@ -89,8 +89,7 @@ export class Replica {
   /** A snapshot has a length, or else ends with a mark. After the mark, the primary waits for an acknowledgement. */
   async #receiveSnapshot(): Promise<FileHandle> {
     const link = this.#link;
-    let header = "";
-    while (header === "") header = await link.line();
+    const header = await nextText(link);
     const [, length, mark] = /^\$(?:(\d{1,15})|EOF:(.{40}))$/.exec(header) ?? [];
     if (length === undefined && mark === undefined) throw link.unexpected();
     const file = this.#deps.openFile();
@@ -214,9 +213,7 @@ async function synchronize(
     const request = ["PSYNC", from?.replicationId ?? "?", `${from === undefined ? -1 : from.offset + 1}`];
     // Until the first acknowledgement, the primary assumes the offset 0.
     link.send([request, acknowledgementOf(0)]);
-    let reply = await link.line();
-    // A primary sends empty lines while it prepares a snapshot.
-    while (reply === "" && from === undefined) reply = await link.line();
+    const reply = await (from === undefined ? duringSnapshot(link, nextText(link)) : link.line());
     if (reply.startsWith("-")) throw refusalOf(link, reply.slice(1));
     const [word, replicationId, offset] = reply.split(" ");
     if (from !== undefined && word === "+CONTINUE")
@@ -230,7 +227,31 @@ async function synchronize(
   }
 }
 
+/** A primary sends empty lines while it prepares a snapshot. */
+async function nextText(link: RedisLink): Promise<string> {
+  for (;;) {
+    const line = await link.line();
+    if (line !== "") return line;
+  }
+}
+
+/** Explains a lost connection, because another run would probably lose it too. */
+function duringSnapshot<Result>({ name }: RedisLink, work: Promise<Result>): Promise<Result> {
+  return work.catch((cause) => {
+    throw cause instanceof JobError && cause.code === "UNAVAILABLE" ? snapshotFailure(name, cause) : cause;
+  });
+}
+
+function snapshotFailure(name: string, cause: unknown): JobError {
+  return new JobError(
+    "UNAVAILABLE",
+    `${name} did not send its whole snapshot; its log says why. Either the save has failed, or the writes since its start have exceeded "client-output-buffer-limit replica". Remove the cause, and run the command again`,
+    { cause },
+  );
+}
+
 function refusalOf({ name }: RedisLink, error: string): JobError {
+  if (error.startsWith("ERR BGSAVE failed")) return snapshotFailure(name, error);
   if (/^(LOADING|NOMASTERLINK|BUSY|MASTERDOWN)/.test(error))
     return new JobError(
       "UNAVAILABLE",

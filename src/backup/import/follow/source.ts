@@ -3,7 +3,13 @@ import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import { JobError } from "../../job.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
-import { type ClusterLayout, factsOf, layoutOf, type ServerFacts } from "../redis/redis-server.ts";
+import {
+  type ClusterLayout,
+  factsOf,
+  layoutOf,
+  type NodeAddress,
+  type ServerFacts,
+} from "../redis/redis-server.ts";
 import type { Connect } from "../redis/server-source.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
@@ -12,7 +18,7 @@ export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the c
 const SLOTS_MS_MAX = 5000;
 
 interface Primary {
-  readonly address: Address;
+  readonly address: NodeAddress;
   /** Aborted at a failover. That ends the links to a primary that is silent, and has not closed them. */
   readonly tenure: AbortController;
 }
@@ -50,7 +56,7 @@ export class Source {
     return this.layout !== "";
   }
 
-  get primaries(): readonly Address[] {
+  get primaries(): readonly NodeAddress[] {
     return this.#primaries.map(({ address }) => address);
   }
 
@@ -82,7 +88,7 @@ export class Source {
     throw failure;
   }
 
-  async #askForLayout(address: Address): Promise<ClusterLayout> {
+  async #askForLayout(address: NodeAddress): Promise<ClusterLayout> {
     const late = new AbortController();
     const timer = this.#clock.timer(SLOTS_MS_MAX, () =>
       late.abort(
@@ -100,7 +106,7 @@ export class Source {
     }
   }
 
-  #replacePrimaries(addresses: readonly Address[]): void {
+  #replacePrimaries(addresses: readonly NodeAddress[]): void {
     for (const [index, address] of addresses.entries()) {
       const former = this.#primaries[index]!;
       const name = formatAddress(former.address);
@@ -111,7 +117,7 @@ export class Source {
   }
 }
 
-function primaryAt(address: Address): Primary {
+function primaryAt(address: NodeAddress): Primary {
   return { address, tenure: new AbortController() };
 }
 

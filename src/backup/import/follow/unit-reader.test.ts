@@ -48,6 +48,9 @@ test.each([
   ["expire a 2", "PEXPIREAT a 5002000"],
   ["RESTORE a 7 payload", "RESTORE a 5000007 payload ABSTTL REPLACE"],
   ["RESTORE a 7 payload absttl", "RESTORE a 7 payload ABSTTL REPLACE"],
+  ["HPEXPIREAT h 253402300799000 FIELDS 1 f", "HPEXPIREAT h 70368744177663 FIELDS 1 f"],
+  ["HSETEX h FNX PXAT 253402300799000 FIELDS 1 f v", "HSETEX h FNX PXAT 70368744177663 FIELDS 1 f v"],
+  ["HSETEX PXAT FIELDS 1 PXAT 253402300799000", "HSETEX PXAT FIELDS 1 PXAT 253402300799000"],
   ["xadd s KEEPREF maxlen = 1 limit 10 1-1 LIMIT 5", "xadd s maxlen = 1 1-1 LIMIT 5"],
 ])("%s becomes %s", (sent, applied) => {
   expect(read(sent)).toEqual([`keys 0: ${applied}`]);

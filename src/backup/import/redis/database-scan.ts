@@ -18,6 +18,7 @@ import {
   SpooledReply,
 } from "./redis-link.ts";
 import { accepted, listOf, textOf } from "./redis-server.ts";
+import type { ResumingLink } from "./resuming-link.ts";
 
 /** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
 const PAGE_BYTES = 2 * 1024 * 1024;
@@ -26,16 +27,18 @@ const NO_KEY = -2;
 
 /** `isRedis7`: the server has PEXPIRETIME. The link must have selected the database. */
 export async function* scanDatabase(
-  link: RedisLink,
+  reads: ResumingLink,
   keyspace: string | undefined,
   isRedis7: boolean,
-  { env, progress }: Job,
+  { progress }: Job,
 ): AsyncGenerator<Batch, void> {
   const deadlineCommand = isRedis7 ? "PEXPIRETIME" : "PTTL";
   let pageKeys = 1;
-  link.send([["SCAN", "0", "COUNT", "1"]]);
+  // Only for its name in errors.
+  const { link } = reads;
+  reads.send([["SCAN", "0", "COUNT", "1"]]);
   for (let cursor = ""; cursor !== "0"; ) {
-    const page = listOf(link, accepted(link, "SCAN", await link.receive()));
+    const page = listOf(link, accepted(link, "SCAN", (await reads.receive(1))[0]!));
     cursor = textOf(link, page[0]);
     const keys = listOf(link, page[1]).filter((key) => key instanceof Uint8Array);
     if (keys.length < listOf(link, page[1]).length)
@@ -44,15 +47,14 @@ export async function* scanDatabase(
       ["DUMP", key],
       [deadlineCommand, key],
     ]);
-    link.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
-    const baseMs = isRedis7 ? 0 : Math.round(env.clock.wallMs());
+    reads.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
 
     let batch: Item[] = [];
     let batchBytes = 0;
     let pageBytes = 1;
     for (const key of keys) {
-      const payload = await link.receive();
-      const deadline = await link.receive();
+      const [payload, deadline] = (await reads.receive(2)) as [RedisReply, RedisReply];
+      const baseMs = isRedis7 ? 0 : reads.sentMs;
       progress.advance(1);
       if (payload instanceof ErrorReply && /^NOPERM .* to access /.test(payload.text)) {
         batch.push({ kind: "refused", keyspace, key, reason: shorten(payload.text) });

@@ -3,6 +3,7 @@ import { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { Connection, FileHandle, Transport } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import { concatBytes, fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
+import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError } from "../../job.ts";
 
 export type RedisReply =
@@ -114,6 +115,9 @@ export class RedisLink {
     const line = this.#bufferedLine() ?? (await this.#line());
     this.#hasReplied = true;
     const rest = line.slice(1, -2);
+    // The server sends these before it reads a command, and then closes the connection.
+    if (/^-(ERR max number of clients|DENIED )/.test(line))
+      throw new JobError("UNAVAILABLE", `${this.name} refused the connection: ${shorten(rest)}`);
     if (line[0] === "+") return rest;
     if (line[0] === "-") return new ErrorReply(fromUtf8(Buffer.from(rest, "latin1")));
     const number = Number(rest);

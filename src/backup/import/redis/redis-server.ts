@@ -78,9 +78,12 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
   };
 }
 
+/** `hostname`: the `cluster-announce-hostname` of a node of a Redis Cluster. */
+export type NodeAddress = Address & { readonly hostname?: string | undefined };
+
 export interface ClusterLayout {
   /** In the order of their hash slots. */
-  readonly primaries: readonly Address[];
+  readonly primaries: readonly NodeAddress[];
   /** Changes when a hash slot moves to another primary. */
   readonly fingerprint: string;
   /** Like `fingerprint`, but a failover does not change it. */
@@ -90,11 +93,16 @@ export interface ClusterLayout {
 /** `host`: the host of the link, for a node that does not announce one. */
 export async function layoutOf(link: RedisLink, host: string): Promise<ClusterLayout> {
   const ranges = listOf(link, accepted(link, "CLUSTER SLOTS", await link.call("CLUSTER", "SLOTS")));
-  const primaries = new Map<string, Address>();
+  const primaries = new Map<string, NodeAddress>();
   const sorted = ranges.map((range) => listOf(link, range)).sort(([a], [b]) => Number(a) - Number(b));
   const owners = sorted.map(([first, last, primary]) => {
-    const [announced, port] = listOf(link, primary);
-    const address = { host: (announced !== null && textOf(link, announced)) || host, port: Number(port) };
+    const [announced, port, , metadata = []] = listOf(link, primary);
+    const hostname = fieldOf(link, metadata, "hostname");
+    const address = {
+      host: (announced !== null && textOf(link, announced)) || host,
+      port: Number(port),
+      hostname: hostname === undefined ? undefined : textOf(link, hostname),
+    };
     primaries.set(formatAddress(address), address);
     return `${first}-${last} ${[...primaries.keys()].indexOf(formatAddress(address))}`;
   });
@@ -116,10 +124,8 @@ export async function librariesOf(link: RedisLink): Promise<Item[]> {
     return [{ kind: "refused", reason: `function libraries, if there are any: ${shorten(reply.text)}` }];
   }
   return listOf(link, reply).map((library) => {
-    const fields = listOf(link, library);
-    const name = fields.findIndex((field, i) => i % 2 === 0 && textOf(link, field) === "library_code");
-    const code = fields[name + 1];
-    if (name < 0 || !(code instanceof Uint8Array)) throw link.unexpected();
+    const code = fieldOf(link, library, "library_code");
+    if (!(code instanceof Uint8Array)) throw link.unexpected();
     return { kind: "library", code };
   });
 }
@@ -137,6 +143,12 @@ export function accepted(link: RedisLink, command: string, reply: RedisReply): R
     ? "; run the command again when no hash slots are moving"
     : "";
   throw new JobError("UNAVAILABLE", `${link.name} refused ${command}: ${shorten(reply.text)}${advice}`);
+}
+
+/** RESP2 sends a map as a list of names and values. */
+function fieldOf(link: RedisLink, map: RedisReply, name: string): RedisReply | undefined {
+  const fields = listOf(link, map);
+  return fields.find((_, at) => at % 2 === 1 && textOf(link, fields[at - 1]) === name);
 }
 
 export function listOf(link: RedisLink, reply: RedisReply | undefined): readonly RedisReply[] {

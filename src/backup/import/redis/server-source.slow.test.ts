@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TestCertificates } from "../../../../test/support/certificates.ts";
@@ -19,7 +19,10 @@ import type { Item } from "../../items.ts";
 import { readRedisServer, type ServerOptions } from "./server-source.ts";
 
 const temporaryDirectory = mkdtempSync(join(tmpdir(), "flotilla-source-"));
-afterAll(() => rmSync(temporaryDirectory, { recursive: true }));
+const certificateDirectory = mkdtempSync(join(tmpdir(), "flotilla-source-certs-"));
+afterAll(() => {
+  for (const directory of [temporaryDirectory, certificateDirectory]) rmSync(directory, { recursive: true });
+});
 
 const OPTIONS: ServerOptions = {
   password: undefined,
@@ -146,14 +149,75 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(readdirSync(temporaryDirectory)).toEqual([]);
   });
 
-  test("a lost connection fails the import", async () => {
+  test("the scan continues in its database after each lost connection, and reads every key once", async () => {
+    await using redis = await start();
+    await run(redis.client, [
+      ["SELECT", "2"],
+      ["DEBUG", "POPULATE", "5000", "key", "5000"],
+    ]);
+    const cut = async (): Promise<void> => void (await redis.client.call("CLIENT", "KILL", "TYPE", "normal"));
+    const job = testJob();
+    const keys = Array.from({ length: 5000 }, (_, i) => `2 key:${i}`);
+    expect(await read(redis.url, {}, job, cut)).toEqual(keys.sort());
+    expect(job.warnings.length).toBeGreaterThan(3);
+  });
+
+  test("the scan does not continue with the cursor of another process", async () => {
     await using redis = await start();
     await run(redis.client, [["DEBUG", "POPULATE", "5000"]]);
-    const cut = async (): Promise<void> => void (await redis.client.call("CLIENT", "KILL", "TYPE", "normal"));
-    expect(await read(redis.url, {}, testJob(), cut)).toContain(
-      "closed the connection; run the command again",
-    );
+    await redis.save();
+    const restart = async (): Promise<void> =>
+      void (await redis.client.call("DEBUG", "RESTART").catch(() => {}));
+    expect(await read(redis.url, {}, testJob(), restart)).toContain("has restarted or failed over");
   });
+
+  test("a key whose reply always closes the connection ends the import", async () => {
+    await using redis = await start("--rdbcompression", "no");
+    await run(redis.client, [
+      ["SETRANGE", "large", "2000000", "x"],
+      ["CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0"],
+    ]);
+    expect(await read(redis.url)).toMatch(/3 times at the same key.*client-output-buffer-limit/);
+  });
+
+  test("the nodes of a Redis Cluster may have certificates for their announced names", async () => {
+    const [cert, key] = [join(certificateDirectory, "cert.pem"), join(certificateDirectory, "key.pem")];
+    const request = "req -x509 -nodes -newkey rsa:2048 -subj /CN=redis -addext subjectAltName=DNS:localhost";
+    expect(Bun.spawnSync(["openssl", ...request.split(" "), "-out", cert, "-keyout", key]).exitCode).toBe(0);
+    const [port, bus] = freePorts(2);
+    await using redis = await start(
+      ...[
+        "--tls-port",
+        `${port}`,
+        "--tls-cert-file",
+        cert,
+        "--tls-key-file",
+        key,
+        "--tls-ca-cert-file",
+        cert,
+      ],
+      ...[
+        "--tls-auth-clients",
+        "no",
+        "--tls-cluster",
+        "yes",
+        "--cluster-enabled",
+        "yes",
+        "--cluster-port",
+        `${bus}`,
+      ],
+      ...["--cluster-announce-ip", "127.0.0.1", "--cluster-announce-hostname", "localhost"],
+    );
+    await run(redis.client, [["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]]);
+    await eventually(
+      "a working cluster",
+      15_000,
+      async () => (await redis.client.call("SET", "k", "v")) === "+OK",
+    );
+    const tls = { ca: readFileSync(cert, "utf8") };
+    expect(await read(`rediss://localhost:${port}`, { tls })).toEqual(["default k"]);
+    expect(await read(`rediss://127.0.0.1:${port}`, { tls })).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
+  }, 30_000);
 
   test("rediss:// checks the certificate", async () => {
     const certificates = new TestCertificates("n1");

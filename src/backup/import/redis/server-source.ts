@@ -9,7 +9,7 @@ import { type Job, JobError, type PemTexts } from "../../job.ts";
 import type { Batch } from "../source.ts";
 import { scanDatabase } from "./database-scan.ts";
 import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
-import { RedisLink } from "./redis-link.ts";
+import { isUnreachable, RedisLink } from "./redis-link.ts";
 import {
   accepted,
   type ClusterLayout,
@@ -17,9 +17,11 @@ import {
   layoutOf,
   librariesOf,
   logIn,
+  type NodeAddress,
   type ServerFacts,
 } from "./redis-server.ts";
 import { parseRedisUrl, type RedisUrl } from "./redis-url.ts";
+import { ResumingLink } from "./resuming-link.ts";
 
 export interface ServerOptions {
   /** For a URL without a password. */
@@ -32,10 +34,10 @@ export interface ServerOptions {
 }
 
 /** Opens a connection, and logs in. Once `signal` is aborted, the link throws its reason. */
-export type Connect = (address: Address, signal?: AbortSignal) => Promise<RedisLink>;
+export type Connect = (address: NodeAddress, signal?: AbortSignal) => Promise<RedisLink>;
 
 interface Server extends ServerFacts {
-  readonly address: Address;
+  readonly address: NodeAddress;
 }
 
 /** The servers that hold the data. `layout`: that of a Redis Cluster. */
@@ -61,11 +63,8 @@ export async function* readRedisServer(
   job.progress.begin("importing", "keys", total);
   yield libraries;
   for (const server of servers) {
-    using link = await connect(server.address);
-    // From Redis 7.2 on, this keeps the import from affecting eviction. Earlier versions refuse it.
-    await link.call("CLIENT", "NO-TOUCH", "ON");
     for (const [database, keys] of databasesOf(server)) {
-      if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
+      using link = await openDatabase(job, () => connect(server.address), database);
       if (database < DATABASES || isRedirected) {
         yield* scanDatabase(link, isRedirected ? undefined : keyspaceOf(database), server.isRedis7, job);
       } else {
@@ -84,12 +83,41 @@ export async function* readRedisServer(
   }
 }
 
+async function openDatabase(
+  job: Job,
+  connect: () => Promise<RedisLink>,
+  database: number,
+): Promise<ResumingLink> {
+  let firstRunId: string | undefined;
+  const open = async (): Promise<RedisLink> => {
+    const link = await connect();
+    try {
+      const { runId } = await factsOf(link);
+      firstRunId ??= runId;
+      // The cursor of SCAN is valid only in the process that has returned it.
+      if (runId !== firstRunId)
+        throw new JobError(
+          "SOURCE_CHANGED",
+          `${link.name} has restarted or failed over; run the command again to finish`,
+        );
+      // From Redis 7.2 on, this keeps the import from affecting eviction. Earlier versions refuse it.
+      await link.call("CLIENT", "NO-TOUCH", "ON");
+      if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
+      return link;
+    } catch (error) {
+      link[Symbol.dispose]();
+      throw error;
+    }
+  };
+  return new ResumingLink(job, await open(), open);
+}
+
 export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Connect {
   if (options.tls !== undefined && !url.isEncrypted) {
     throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
   }
   const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
-  return async (address, own) => {
+  const connect: Connect = async (address, own) => {
     const signal = own === undefined ? job.signal : AbortSignal.any([job.signal, own]);
     const link = new RedisLink(address, transport, { ...job, signal }, options.temporaryDirectory);
     try {
@@ -97,9 +125,13 @@ export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Co
       return link;
     } catch (error) {
       link[Symbol.dispose]();
-      throw error;
+      // The nodes of a Redis Cluster are listed by their IP addresses, which certificates often lack.
+      if (!(isUnreachable(error) && error.message.includes("ERR_TLS_CERT_ALTNAME_INVALID"))) throw error;
+      if (address.hostname === undefined) throw error;
+      return connect({ host: address.hostname, port: address.port }, own);
     }
   };
+  return connect;
 }
 
 async function survey(address: Address, connect: Connect, job: Job): Promise<Survey> {
