@@ -1,8 +1,11 @@
-import type { Client } from "../client/cluster-client.ts";
+import type { CommandArgument } from "../client/bytes.ts";
 import { formatId, parseId, type StreamId } from "../data/stream/id.ts";
 import type { RdbEntry } from "../redis/rdb/value.ts";
 import type { Job } from "./job.ts";
 import { retrying } from "./retries.ts";
+
+/** Runs the commands that read a collection. */
+export type CommandSender = { commandBytes<Reply>(command: readonly CommandArgument[]): Promise<Reply> };
 
 const PAGE_BYTES = 1024 * 1024;
 const PAGE_ELEMENTS_MAX = 1000;
@@ -15,7 +18,7 @@ export function pageLength(bytes: number, length: number): number {
 /** Reads the entries of a stream up to `lastId`, `count` at a time. */
 export async function* streamEntries(
   job: Job,
-  client: Client,
+  client: CommandSender,
   key: Uint8Array,
   lastId: StreamId,
   count: number,

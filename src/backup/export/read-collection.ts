@@ -9,7 +9,7 @@ import type { RdbField } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal, type Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
-import { pageLength } from "../stream-entries.ts";
+import { type CommandSender, pageLength } from "../stream-entries.ts";
 import { LENGTH_COMMANDS, unpack } from "../values.ts";
 import { isReply, NO_STREAM, streamParts, withActiveTimes } from "./read-stream.ts";
 import { SeenMembers } from "./seen-members.ts";
@@ -41,7 +41,10 @@ export async function readCollection(
 ): Promise<Value | undefined> {
   const inPages = (): Value => ({
     type: "parts",
-    parts: { [Symbol.asyncIterator]: () => pagesOf(job, client, key, type, bytes) },
+    parts: {
+      [Symbol.asyncIterator]: () =>
+        pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
+    },
   });
   if (bytes > DUMPED_BYTES_MAX) return inPages();
   let payload: Uint8Array | null;
@@ -60,12 +63,13 @@ export async function readCollection(
 }
 
 /** Clients may change the key between any two requests. The parts are still a valid value, or the iteration throws. */
-async function* pagesOf(
+export async function* pagesOf(
   job: Job,
-  client: Client,
+  client: CommandSender,
   key: Uint8Array,
   type: CollectionType,
   bytes: number,
+  hasFieldExpiry: boolean,
 ): AsyncGenerator<Collection, void> {
   const run: Run = (...command) => {
     job.signal.throwIfAborted();
@@ -79,8 +83,7 @@ async function* pagesOf(
     else {
       let isEmpty = true;
       let pages = type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
-      if (type === "hash" && Client.runnerOf(client).hasFieldExpiry)
-        pages = withDeadlines(job, run, key, pages);
+      if (type === "hash" && hasFieldExpiry) pages = withDeadlines(job, run, key, pages);
       for await (const page of pages) {
         isEmpty &&= page.elements.length === 0;
         yield page;

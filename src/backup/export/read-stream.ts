@@ -1,12 +1,11 @@
 /** Reads a stream with its consumer groups. */
-import type { Client } from "../../client/cluster-client.ts";
 import { parseId } from "../../data/stream/id.ts";
 import { equalBytes, fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
 import type { RdbGroup, RdbPending, RdbStream, RdbStreamState } from "../../redis/rdb/value.ts";
 import type { Collection, Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
-import { streamEntries } from "../stream-entries.ts";
+import { type CommandSender, streamEntries } from "../stream-entries.ts";
 
 /** A map of XINFO. */
 type Info = Map<Uint8Array, unknown>;
@@ -21,7 +20,7 @@ const CLOCK_ERROR_MS_MAX = 5000;
 /** DUMP omits when a consumer was last active. */
 export async function withActiveTimes(
   job: Job,
-  client: Client,
+  client: CommandSender,
   key: Uint8Array,
   stream: RdbStream,
 ): Promise<Value> {
@@ -55,7 +54,7 @@ export async function withActiveTimes(
 /** Reads the groups first, and leaves out later entries. So a consumer may get an entry again, but misses none. */
 export async function* streamParts(
   job: Job,
-  client: Client,
+  client: CommandSender,
   key: Uint8Array,
   count: number,
 ): AsyncGenerator<Collection, void> {
@@ -94,11 +93,11 @@ function ignoring(...starts: readonly string[]): (error: unknown) => undefined {
   };
 }
 
-function describe(job: Job, client: Client, key: Uint8Array): Promise<Info> {
+function describe(job: Job, client: CommandSender, key: Uint8Array): Promise<Info> {
   return retrying(job, () => client.commandBytes<Info>(["XINFO", "STREAM", key, "FULL", "COUNT", 1]));
 }
 
-async function readGroup(job: Job, client: Client, key: Uint8Array, info: Info): Promise<RdbGroup> {
+async function readGroup(job: Job, client: CommandSender, key: Uint8Array, info: Info): Promise<RdbGroup> {
   const name = field<Uint8Array>(info, "name");
   const lastId = field<Uint8Array>(info, "last-delivered-id");
   const consumers = new Map(
