@@ -144,9 +144,8 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     expect(follow.err).toMatch(/its log says why.*client-output-buffer-limit replica/);
   }, 60_000);
 
-  test.skipIf(!program.name.startsWith("Valkey"))(
-    "late deadlines are reduced as in a snapshot",
-    async () => {
+  if (program.name.startsWith("Valkey"))
+    test("late deadlines are reduced as in a snapshot", async () => {
       await using redis = await start();
       await using follow = new FollowProcess(cluster(), redis.url);
       await follow.says(/caught up/);
@@ -166,9 +165,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       expect(await ask(cluster().nodes[0]!.port, "HPEXPIRETIME", "h", "FIELDS", "4", ..."abcd")).toBe(
         `*4${`\r\n:${2 ** 46 - 1}`.repeat(4)}`,
       );
-    },
-    60_000,
-  );
+    }, 60_000);
 
   test("the copy is not complete while clients delete keys or fields that have not expired", async () => {
     await using redis = await start();

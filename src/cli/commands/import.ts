@@ -1,4 +1,5 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { warnOfMissingCommands } from "../../backup/import/follow/missing-commands.ts";
 import { IMPORT_FORMATS } from "../../backup/import/formats.ts";
 import { importItems } from "../../backup/import/import.ts";
 import { ImportTally, type SampleKey } from "../../backup/import/import-tally.ts";
@@ -15,7 +16,7 @@ import type { Reply } from "../reply.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
 import { FOLLOW_OPTIONS, planFollow } from "./import-follow.ts";
-import { SERVER_OPTIONS, serverSource } from "./import-server.ts";
+import { SERVER_OPTIONS, serverOptions, serverSource } from "./import-server.ts";
 import { withLimitWarnings } from "./size-limits.ts";
 
 const SAMPLE_COLUMNS = 36;
@@ -86,6 +87,8 @@ export const IMPORT_COMMAND: Command<JobAction> = {
             job.warn(`${counted(tally.written, "key")} had been imported when the import stopped`);
           throw error;
         }
+        if (isDryRun && format === undefined)
+          await warnOfMissingCommands(job, client, location, serverOptions(options)(job));
         return importReply(tally, isDryRun);
       },
     };

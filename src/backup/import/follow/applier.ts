@@ -6,8 +6,10 @@ import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
+import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
-import { SLOTS_MOVED } from "./source.ts";
+import { missingOptions } from "./missing-commands.ts";
+import { SLOTS_MOVED, type Source } from "./source.ts";
 import { type Database, expectDatabase, OVERSIZED, type Target } from "./target.ts";
 import { ATOMIC_KEYS_MAX } from "./unit-reader.ts";
 import {
@@ -20,22 +22,24 @@ import {
   weightOfUnit,
   wordsOf,
 } from "./units.ts";
-import { isRestoring, piecesOfRestore, restoring } from "./value-commands.ts";
+import { isRestoring, piecesOfRestore } from "./value-commands.ts";
 
 const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUSHSLOT"];
 const START_AGAIN =
   "The import cannot get past this command; to start again, run FLUSHALL and FUNCTION FLUSH on the cluster";
+const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
+const TRANSFERS = ["RENAME", "COPY"];
 
 export class Applier {
   readonly #job: Job;
   readonly #target: Target;
-  readonly #isCluster: boolean;
+  readonly #source: Source;
   readonly #applied: AppliedFilter;
 
-  constructor(job: Job, target: Target, isCluster: boolean, applied: readonly AppliedRange[]) {
+  constructor(job: Job, target: Target, source: Source, applied: readonly AppliedRange[]) {
     this.#job = job;
     this.#target = target;
-    this.#isCluster = isCluster;
+    this.#source = source;
     this.#applied = new AppliedFilter(applied);
   }
 
@@ -68,7 +72,7 @@ export class Applier {
     for (const block of inBlocks(units, weightOfUnit)) await this.#applyBlock(database, block);
   }
 
-  /** If the target cannot take a block, this divides it between its units, then a unit between its writes, and then the value of a RESTORE. */
+  /** If the target cannot take a block, this divides it between its units, then a unit between its writes, and then the value of a RESTORE, RENAME or COPY. */
   async #applyBlock(database: Database, units: readonly Unit[], isDivided = false): Promise<void> {
     const error =
       !isDivided && units.some(({ isOversized }) => isOversized)
@@ -81,6 +85,7 @@ export class Applier {
     }
     const [unit] = units as [Unit];
     const [first] = unit.writes as [Write];
+    if (unit.writes.length === 1 && TRANSFERS.includes(first.name)) return this.#transfer(unit);
     if (!isDivided && first.id !== undefined)
       this.#job.warn(
         `dividing a transaction that begins with ${describeWrite(first, unit.database)}: ${error}`,
@@ -114,21 +119,19 @@ export class Applier {
     }
     const { error, at } = outcome;
     const culprit = origins[at ?? 0]!;
-    const hasParts = (at === undefined && writes.length > 1) || isRestoring(culprit.args);
+    const hasParts =
+      (at === undefined && writes.length > 1) ||
+      isRestoring(culprit.args) ||
+      TRANSFERS.includes(culprit.name);
     if (isDivisible || (hasParts && errorCodeOf(error) === undefined)) return error;
-    throw cannotApply(culprit, first.database, error === OVERSIZED ? error : `the cluster replied ${error}`);
+    throw await this.#refusalOf(culprit, first, error);
   }
 
   /** The pieces begin by deleting the key, so a later run can repeat them until the write is recorded. */
   async #restoreInPieces(database: Database, unit: Unit): Promise<void> {
     const [write] = unit.writes as [Write];
     const pieces = piecesOfRestore(write.args).map((args) => unitOfValue(unit.database, args));
-    try {
-      await this.#applyLane(database, pieces);
-    } catch (error) {
-      if (!(error instanceof RdbError || error instanceof Refusal)) throw error;
-      throw cannotApply(write, unit.database, error.message);
-    }
+    await applying(unit, () => this.#applyLane(database, pieces));
     await this.#record(unit);
   }
 
@@ -154,7 +157,7 @@ export class Applier {
       const databases =
         write.name === "FLUSHALL" ? await target.existingDatabases() : [await this.#databaseOf(unit)];
       for (const database of databases) await target.flush(database);
-    } else if (SLOT_COMMANDS.includes(write.name) && this.#isCluster)
+    } else if (SLOT_COMMANDS.includes(write.name) && this.#source.isCluster)
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}. ${START_AGAIN}`);
     else if (write.name.startsWith("EVAL"))
       throw cannotApply(
@@ -162,7 +165,7 @@ export class Applier {
         unit.database,
         "the source must replicate the effects of scripts; set lua-replicate-commands to yes",
       );
-    else throw cannotApply(write, unit.database, "Flotilla does not have this command");
+    else throw cannotApply(write, unit.database, "Flotilla does not have this command", CHANGE_PROGRAMS);
     await this.#record(unit);
   }
 
@@ -183,29 +186,59 @@ export class Applier {
     }
   }
 
-  /** MOVE, and COPY to another database. The source propagates them only if they succeed. The write counts as applied with its last block. */
+  /**
+   * MOVE, COPY to another database, and a RENAME or COPY that the target refuses. The source propagates them only if they succeed. The write
+   * counts as applied with its last block, and the original key stays until then.
+   */
   async #transfer(unit: Unit): Promise<void> {
     const [write] = unit.writes as [Write];
     const { name, args } = write;
-    const isMove = name === "MOVE";
     const key = args[1]!;
-    const to = Number(upper(isMove ? args[2] : args[args.findLastIndex((word) => upper(word) === "DB") + 1]));
+    const [newKey, to] = destinationOf(write, unit.database);
     const database = await this.#databaseOf(unit);
-    let replies: readonly unknown[] | undefined;
-    while (replies === undefined) {
-      const commands = [wordsOf("DUMP", key), wordsOf("PEXPIRETIME", key)];
-      const outcome = await this.#target.apply({ database, key, commands, applied: [] });
-      if (outcome.kind === "refused")
-        throw cannotApply(write, unit.database, `the cluster replied ${outcome.error}`);
-      replies = outcome.replies;
+    const destination = await this.#databaseOf({ ...unit, database: to });
+    await applying(unit, async () => {
+      for await (const pieces of piecesOfCopy(this.#job, this.#target, database, key, newKey))
+        await this.#applyLane(
+          destination,
+          Iterator.from(pieces).map((piece) => unitOfValue(to, piece)),
+        );
+    });
+    if (name === "COPY") await this.#record(unit);
+    else
+      await this.#applyBlock(database, [
+        { ...unit, writes: [{ ...write, name: "DEL", args: wordsOf("DEL", key) }] },
+      ]);
+  }
+
+  /** Names the options that the target lacks, if the source describes its own. */
+  async #refusalOf(write: Write, { primary, database }: Unit, error: string): Promise<JobError> {
+    if (error === OVERSIZED) return cannotApply(write, database, error, CHANGE_PROGRAMS);
+    const reply = `the cluster replied ${error}`;
+    if (error.includes("-cpu-ms"))
+      return cannotApply(write, database, reply, "With a higher limit on the nodes, the import can continue");
+    if (!error.startsWith("ERR")) return cannotApply(write, database, reply);
+    try {
+      using link = await this.#source.connect(primary);
+      const docs = await this.#target.run(wordsOf("COMMAND", "DOCS", write.name));
+      const words = new Set(write.args.slice(1).map(upper));
+      const missing = (await missingOptions(link, write.name, docs)).filter((option) => words.has(option));
+      if (missing.length > 0)
+        return cannotApply(
+          write,
+          database,
+          `Flotilla does not have the option ${missing.join(" or ")}`,
+          CHANGE_PROGRAMS,
+        );
+    } catch (failure) {
+      if (!(failure instanceof JobError)) throw failure;
     }
-    const [payload, deadlineMs] = replies as [Uint8Array | null, number];
-    if (payload === null) throw cannotApply(write, unit.database, "the key is missing from the copy");
-    const copy = unitOfValue(to, restoring(isMove ? key : args[2]!, payload, Math.max(0, deadlineMs)));
-    await this.#applyBlock(await this.#databaseOf({ ...unit, database: to }), [copy]);
-    if (isMove)
-      await this.#applyBlock(database, [{ ...unit, writes: [{ ...write, args: wordsOf("DEL", key) }] }]);
-    else await this.#record(unit);
+    return cannotApply(
+      write,
+      database,
+      reply,
+      `If the command exceeds a limit or has an option that Flotilla lacks, change the programs that send it. ${START_AGAIN}`,
+    );
   }
 
   #databaseOf({ database, writes }: Unit): Promise<Database> {
@@ -214,7 +247,7 @@ export class Applier {
   }
 
   #expectNoCluster(flush: Write, database: number): void {
-    if (this.#isCluster)
+    if (this.#source.isCluster)
       throw cannotApply(flush, database, "it deletes only the keys of one primary of the Redis Cluster");
   }
 }
@@ -223,9 +256,22 @@ function halvesOf<Item>(items: readonly Item[]): Item[][] {
   return [items.slice(0, items.length >> 1), items.slice(items.length >> 1)];
 }
 
-function cannotApply(write: Write, database: number, cause: string): JobError {
-  const advice = cause.includes("-cpu-ms")
-    ? "With a higher limit on the nodes, the import can continue"
-    : START_AGAIN;
+function destinationOf({ name, args }: Write, database: number): [key: Uint8Array, database: number] {
+  if (name === "MOVE") return [args[1]!, Number(upper(args[2]))];
+  const option = args.findLastIndex((word, at) => at > 2 && upper(word) === "DB");
+  return [args[2]!, option < 0 ? database : Number(upper(args[option + 1]))];
+}
+
+/** Names the unit's write if `work` cannot read its value. */
+async function applying({ writes: [write], database }: Unit, work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (!(error instanceof RdbError || error instanceof Refusal)) throw error;
+    throw cannotApply(write!, database, error.message);
+  }
+}
+
+function cannotApply(write: Write, database: number, cause: string, advice = START_AGAIN): JobError {
   return new JobError("BAD_INPUT", `cannot apply ${describeWrite(write, database)}: ${cause}. ${advice}`);
 }

@@ -41,6 +41,11 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
       const deadlineMs = isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!);
       return [restoring(args[1]!, args[3]!, deadlineMs)];
     }
+    // A source propagates these only if they succeed. The new key may exist here, as a part that an interrupted run has copied.
+    case "RENAMENX":
+      return [wordsOf("RENAME").concat(args.slice(1))];
+    case "COPY":
+      return [args.concat(wordsOf("REPLACE"))];
     case "HPEXPIREAT":
       return [withFieldDeadline(args, 2)];
     case "HSETEX": {

@@ -126,7 +126,7 @@ class Run {
       found.state.layout === source.layout &&
       loss === undefined &&
       !isOtherCopy;
-    const applier = new Applier(this.#job, target, source.isCluster, continues ? found.applied : []);
+    const applier = new Applier(this.#job, target, source, continues ? found.applied : []);
     if (continues) await this.#continue(source, found);
     else {
       const wasEmpty = await target.isEmpty();

@@ -38,7 +38,8 @@ const CONNECT_MS_MAX = 10_000;
 const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
 const STRING_BYTES_MAX = 16 * 1024 * 1024;
 const LINE_BYTES_MAX = 64 * 1024;
-const DEPTH_MAX = 8;
+/** COMMAND DOCS has the deepest replies. */
+const DEPTH_MAX = 32;
 const LF = 0x0a;
 
 export class RedisLink {

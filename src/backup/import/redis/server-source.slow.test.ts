@@ -13,6 +13,7 @@ import {
   startPeer,
   usualPeer,
 } from "../../../../test/support/server/redis-peers.ts";
+import { TcpProxy } from "../../../../test/support/tcp-proxy.ts";
 import { testJob } from "../../../../test/support/test-job.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Item } from "../../items.ts";
@@ -165,10 +166,19 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
   test("the scan does not continue with the cursor of another process", async () => {
     await using redis = await start();
     await run(redis.client, [["DEBUG", "POPULATE", "5000"]]);
-    await redis.save();
-    const restart = async (): Promise<void> =>
-      void (await redis.client.call("DEBUG", "RESTART").catch(() => {}));
-    expect(await read(redis.url, {}, testJob(), restart)).toContain("has restarted or failed over");
+    await using other = await start();
+    let proxy = await TcpProxy.listen(redis.port);
+    const { port } = proxy;
+    const replace = async (): Promise<void> => {
+      await proxy.close();
+      proxy = await TcpProxy.listen(other.port, "127.0.0.1", port);
+    };
+    const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
+      // The first batch has the functions, and precedes the scan.
+      if (proxy.connections === 2) await replace();
+    });
+    await proxy.close();
+    expect(result).toContain("has restarted or failed over");
   });
 
   test("a key whose reply always closes the connection ends the import", async () => {

@@ -1,0 +1,74 @@
+/** Copies a key within the target, in pieces if it is too large for one command. */
+import type { RdbEntry, RdbStream } from "../../../redis/rdb/value.ts";
+import { pagesOf } from "../../export/read-collection.ts";
+import { type Collection, Refusal } from "../../items.ts";
+import type { Job } from "../../job.ts";
+import type { CommandSender } from "../../stream-entries.ts";
+import type { Database, Target } from "./target.ts";
+import { type Words, wordsOf } from "./units.ts";
+import { commandsOfValue, restoring } from "./value-commands.ts";
+
+/** Pages are sized for the average element, but the large ones may be neighbors. So the size of the key is multiplied by these in turn. */
+const SCALES = [1, 32, 1024, Number.POSITIVE_INFINITY];
+
+/** The commands that replace `to` with the value and deadline of `key`, and can be repeated. Throws `Refusal`. */
+export async function* piecesOfCopy(
+  job: Job,
+  target: Target,
+  database: Database,
+  key: Uint8Array,
+  to: Uint8Array,
+): AsyncGenerator<Iterable<Words>, void> {
+  const reader = readerOf(target, database, key);
+  const deadlineMs = Math.max(0, await reader.commandBytes<number>(["PEXPIRETIME", key]));
+  const payload = await reader.commandBytes<Uint8Array | null>(["DUMP", key]).catch(ignoreRefusal);
+  if (payload === null) throw new Refusal("the key is missing from the copy");
+  if (payload !== undefined) return yield [restoring(to, payload, deadlineMs)];
+  const type = await reader.commandBytes<Collection["type"]>(["TYPE", key]);
+  const bytes = await reader.commandBytes<number>(["MEMORY", "USAGE", key]);
+  for (const scale of SCALES) {
+    try {
+      yield* piecesOfPages(to, pagesOf(job, reader, key, type, scale * bytes, true));
+      break;
+    } catch (error) {
+      if (scale === SCALES.at(-1)) throw error;
+      ignoreRefusal(error);
+    }
+  }
+  if (deadlineMs > 0) yield [wordsOf("PEXPIREAT", to, deadlineMs)];
+}
+
+/** A stream is held in memory, because `commandsOfValue` reads it several times. */
+async function* piecesOfPages(
+  to: Uint8Array,
+  pages: AsyncIterable<Collection>,
+): AsyncGenerator<Iterable<Words>, void> {
+  yield [wordsOf("DEL", to)];
+  const elements: RdbEntry[] = [];
+  let stream: RdbStream | undefined;
+  for await (const page of pages) {
+    if (page.type === "stream") {
+      elements.push(...page.elements);
+      stream = { ...page, elements };
+    } else yield commandsOfValue(to, () => page, undefined);
+  }
+  if (stream !== undefined) yield commandsOfValue(to, () => stream, undefined);
+}
+
+/** Reads in blocks of the import, for which no key or field has expired. */
+function readerOf(target: Target, database: Database, key: Uint8Array): CommandSender {
+  return {
+    commandBytes: async <Reply>(command: readonly unknown[]): Promise<Reply> => {
+      const commands = [wordsOf(...(command as Words))];
+      for (;;) {
+        const outcome = await target.apply({ database, key, commands, applied: [] });
+        if (outcome.kind === "refused") throw new Refusal(`the cluster replied ${outcome.error}`);
+        if (outcome.replies !== undefined) return outcome.replies[0] as Reply;
+      }
+    },
+  };
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof Refusal)) throw error;
+}
