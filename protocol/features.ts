@@ -103,6 +103,8 @@ export const LEVELS = [
       "redis8",
       /** A node may join in place of another one, and automatic splits can be turned off. */
       "replacements",
+      /** An import mark may make its group refuse the writes of other clients. */
+      "readOnlyImports",
     ],
   },
 ] as const satisfies readonly {

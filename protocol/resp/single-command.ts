@@ -23,6 +23,7 @@ const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
   ["TRYAGAIN", "OVERLOADED"],
   ["MISCONF", "READ_ONLY"],
   ["OOM", "KEYSPACE_FULL"],
+  ["READONLY", "READ_ONLY_COPY"],
   ["NOAUTH", "UNAUTHENTICATED"],
   ["WRONGPASS", "UNAUTHENTICATED"],
   ["NOPERM", "DENIED"],

@@ -2,7 +2,6 @@
 
 import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 import { isDatabase, isDefaultKeyspace } from "../../protocol/databases.ts";
-import { levelOf } from "../../protocol/features.ts";
 import { isKeyspaceName, keyspaceId } from "../../protocol/ids.ts";
 import type { Consistency, Keyspace, QuorumSettings } from "../../protocol/messages.ts";
 import { BOOLEAN, INTEGER, KEYSPACES } from "./answers.ts";
@@ -74,12 +73,7 @@ export async function limitKeyspace(
   bytes: number,
   whenFull: SizeLimit["whenFull"],
 ): Promise<void> {
-  if (!runner.hasSizeLimits) await runner.refresh();
-  if (!runner.hasSizeLimits) {
-    const { level, since } = levelOf("sizeLimits");
-    const message = `a size limit needs feature level ${level}: upgrade all nodes to ${since} or later`;
-    throw new FlotillaError("BAD_REQUEST", message, "notDone");
-  }
+  await runner.expectFeature("sizeLimits", "a size limit");
   // As with the first SELECT of a database. Another client may create it at the same time.
   if (isDatabase(name) && !(await listKeyspaces(runner)).some((keyspace) => keyspace.name === name))
     await createKeyspace(runner, name, { mode: "raft", colocated: true }).catch(() =>

@@ -18,6 +18,7 @@ import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/cli
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName, isBlockedMessage, type ProtocolError } from "../../protocol/errors.ts";
+import { type FeatureName, levelOf } from "../../protocol/features.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
@@ -149,8 +150,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.hasFieldExpiry;
   }
 
-  get hasSizeLimits(): boolean {
-    return this.#topology.hasSizeLimits;
+  /** Throws `FlotillaError` (BAD_REQUEST) if the cluster's feature level is too low for `subject`. */
+  async expectFeature(feature: FeatureName, subject: string): Promise<void> {
+    if (!this.#topology.isActive(feature)) await this.refresh();
+    if (this.#topology.isActive(feature)) return;
+    const { level, since } = levelOf(feature);
+    const message = `${subject} needs feature level ${level}: upgrade all nodes to ${since} or later`;
+    throw new FlotillaError("BAD_REQUEST", message, "notDone");
   }
 
   slotOf(key: Uint8Array): number {

@@ -1,5 +1,5 @@
 import { groupRanges } from "../../protocol/client/slot-location.ts";
-import { levelOf } from "../../protocol/features.ts";
+import { type FeatureName, levelOf } from "../../protocol/features.ts";
 import type { Topology } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 
@@ -61,8 +61,8 @@ export class TopologyCache {
     return (this.#topology?.featureLevel ?? 0) >= levelOf("fieldExpiry").level;
   }
 
-  get hasSizeLimits(): boolean {
-    return (this.#topology?.featureLevel ?? 0) >= levelOf("sizeLimits").level;
+  isActive(feature: FeatureName): boolean {
+    return (this.#topology?.featureLevel ?? 0) >= levelOf(feature).level;
   }
 
   get addresses(): readonly string[] {

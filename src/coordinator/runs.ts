@@ -186,6 +186,7 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
+    transaction.isReadOnlyCopy = this.#machine.data.isReadOnlyCopy;
     if (roomBytes > 0) transaction.roomBytes = roomBytes;
     else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;

@@ -41,6 +41,13 @@ export function keyspaceFull(): TransactionAborted {
   );
 }
 
+export function readOnlyCopy(): TransactionAborted {
+  return new TransactionAborted(
+    "READ_ONLY_COPY",
+    "flotilla import --follow --read-only copies Redis into this cluster; complete its cut-over, or end it with --detach",
+  );
+}
+
 export function transactionTooLarge(bytesMax: number): TransactionAborted {
   return new TransactionAborted(
     "TOO_LARGE",

@@ -8,6 +8,7 @@
  * | OVERLOADED | TRYAGAIN | Redis Cluster's code for a temporary refusal: nothing was done, and clients retry |
  * | READ_ONLY | MISCONF | Redis' code for writes while its disk is full |
  * | KEYSPACE_FULL | OOM | Redis' code and text for writes at `maxmemory` |
+ * | READ_ONLY_COPY | READONLY | Redis' code and text for writes to a replica |
  * | UNAUTHENTICATED, DENIED | NOAUTH, NOPERM | the same meanings |
  * | CROSS_SHARD | CROSSSLOT | the same meaning |
  * | WRONG_TYPE | WRONGTYPE | the same meaning |
@@ -54,6 +55,7 @@ export function errorText(response: ClientResponse): string {
   if (error === "CROSS_SHARD") return OTHER_SHARD;
   if (error === "WRONG_TYPE") return WRONG_TYPE;
   if (error === "KEYSPACE_FULL") return `OOM command not allowed when used memory > 'maxmemory': ${message}`;
+  if (error === "READ_ONLY_COPY") return `READONLY You can't write against a read only replica: ${message}`;
   return `${CODES[error] ?? "ERR"} ${message}`;
 }
 

@@ -1,8 +1,10 @@
 /** `import --follow` must not harm its source, and must tell the source's own deletions from those of clients. */
+
 import { afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { cli } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
@@ -209,3 +211,39 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await follow.complete();
   }, 60_000);
 });
+
+test.skipIf(usualPeer === undefined)(
+  "--read-only lasts until the cut-over or --detach, also across a restart",
+  async () => {
+    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
+    const [node] = cluster().nodes;
+    const write = (): Promise<string> => ask(node!.port, "INCRBY", "visits", "500");
+    await run(redis.client, [["SET", "visits", "1"]]);
+    {
+      await using follow = new FollowProcess(cluster(), redis.url, "--read-only");
+      await follow.says(/caught up/);
+      expect(await write()).toStartWith("-READONLY");
+    }
+    await node!.kill();
+    await node!.start();
+    expect(await write()).toStartWith("-READONLY");
+    // A run without the option does not end the protection.
+    await using again = new FollowProcess(cluster(), redis.url);
+    await run(redis.client, [
+      ["INCR", "visits"],
+      ["SET", "later", "1"],
+    ]);
+    await copied("later");
+    expect(await write()).toStartWith("-READONLY");
+    await again.complete();
+    expect(await write()).toBe(":502");
+
+    await empty(cluster());
+    await using abandoned = new FollowProcess(cluster(), redis.url, "--read-only");
+    await abandoned.says(/caught up/);
+    await abandoned.kill();
+    expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).code).toBe(0);
+    expect(await write()).toBe(":502");
+  },
+  120_000,
+);

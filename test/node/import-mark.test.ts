@@ -1,7 +1,10 @@
 /** IMPORTMARK, with which `import --follow` stores its position, on real nodes in this process. */
+
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
+import { connect } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
+import { codeOf } from "../support/outcome.ts";
 import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -63,6 +66,33 @@ test("a marked shard hides expired keys and keeps them for the import, until the
   await block(A, "v2", "");
   expect(await events.next()).toEndWith(A);
   await eventually("the end of the warning", 10_000, async () => !(await warns()));
+});
+
+test("with read-only marks, only the steps of the import write, and a refused step leaves no trace", async () => {
+  using admin = await connect({ addresses: [`127.0.0.1:${node.port}`] });
+  const keys = keyPerShard(4);
+  await client.call("HSET", A, "f", "1");
+  for (const key of keys) await block(key, "", "read-only:1");
+  const script = "return redis.pcall('incr', KEYS[1])";
+  for (const command of [
+    ["HINCRBY", A, "f", "1"],
+    ["SET", B, "v"],
+    ["MSET", A2, "v", B, "v"],
+    ["EVAL", script, "1", B],
+    ["DEL", A],
+    ["FLUSHDB"],
+    ["FLUSHALL"],
+  ])
+    expect(await client.call(...command), command[0]).toStartWith(
+      "-READONLY You can't write against a read only",
+    );
+  expect(await codeOf(admin.put(B, "v"))).toBe("READ_ONLY_COPY notDone");
+  expect(await codeOf(admin.command(["INCR", B]))).toBe("READ_ONLY_COPY notDone");
+  const own = [["MULTI"], ["IMPORTMARK", A, "SET", "read-only:1", "read-only:2"], ["HINCRBY", A, "f", "1"]];
+  const replies = await client.pipeline([...own, ["INCR", B], ["EXEC"], ["INCR", A2], ["DBSIZE"]]);
+  expect(replies.slice(-3)).toEqual(["*3\r\n+OK\r\n:2\r\n:1", expect.stringMatching(/^-READONLY/), ":2"]);
+  for (const key of keys) await block(key, await markOf(key), "");
+  expect(await client.call("MSET", A2, "v", B, "v")).toBe("+OK");
 });
 
 test("a user who may not flush cannot set or delete a mark", async () => {

@@ -12,6 +12,7 @@ import { withLimitWarnings } from "./size-limits.ts";
 
 export const FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--follow", summary: "replicate a Redis server until Ctrl-C" },
+  { flags: "--read-only", summary: "with --follow: refuse other writes until it ends" },
   { flags: "--yes", summary: "let --follow empty the cluster and start again" },
   { flags: "--detach", summary: "end an unfinished --follow, and keep the keys" },
 ];
@@ -32,6 +33,8 @@ const OTHER_OPTIONS = [
 
 /** `undefined`: the options ask for a plain import. Throws `UsageError`. */
 export function planFollow(location: string, options: Options): JobAction | undefined {
+  if (options.readOnly !== undefined && options.follow === undefined)
+    throw new UsageError("--read-only needs --follow.");
   if (options.follow === undefined && options.detach === undefined) {
     if (options.yes !== undefined) throw new UsageError("--yes needs --follow.");
     return undefined;
@@ -55,6 +58,7 @@ export function planFollow(location: string, options: Options): JobAction | unde
       const { keys, writes } = await withLimitWarnings(job, client, () =>
         followRedis(job, client, location, {
           ...serverOptionsOf(job),
+          isReadOnly: options.readOnly !== undefined,
           mayEmpty: (reason) => mayEmpty(job, reason, options.yes !== undefined),
           caughtUp: () =>
             job.show(

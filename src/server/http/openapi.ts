@@ -13,7 +13,7 @@ A 401 has no WWW-Authenticate header if the request has X-Requested-With, so tha
 These requests are served with a Warning header: a POST with If-Match or If-None-Match, which runs without the condition; an HTTP/1.1 request \
 without Host; and a full URL whose host differs from Host, where only Host counts.`;
 
-const CODES = `400: BAD_REQUEST, CROSS_SHARD, or COMMAND_FAILED for a Redis error. 401: UNAUTHENTICATED. 403: DENIED, also for a refused Host or Origin.
+const CODES = `400: BAD_REQUEST, CROSS_SHARD, or COMMAND_FAILED for a Redis error. 401: UNAUTHENTICATED. 403: DENIED, also for a refused Host or Origin; READ_ONLY_COPY.
 404: NO_KEY, NO_KEYSPACE, NO_ROUTE. 405: METHOD_NOT_ALLOWED. 409: WRONG_TYPE. 410: COMPACTED. 412: PRECONDITION_FAILED. 413: TOO_LARGE.
 431: HEADERS_TOO_LARGE. 500: INTERNAL. 503: UNAVAILABLE, OVERLOADED, READ_ONLY, SHUTTING_DOWN, RESTORING. 504: TIMEOUT. 507: KEYSPACE_FULL.`;
 

@@ -28,6 +28,7 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   INTERNAL: 500,
   RESTORING: 503,
   KEYSPACE_FULL: 507,
+  READ_ONLY_COPY: 403,
 };
 
 export type ProblemStatus = Exclude<HttpResponse["status"], 200 | 204 | 304 | 307>;

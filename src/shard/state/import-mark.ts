@@ -9,7 +9,7 @@ import { keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
-import { utf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { GroupData } from "./group-data.ts";
 
 export const MARK_KEYSPACE = keyspaceId(KEYSPACE_ID_MAX);
@@ -17,6 +17,12 @@ export const MARK_KEY = utf8("import");
 
 export function hasImportMark(data: Pick<GroupData, "get">, shard: ShardId): boolean {
   return data.get(shard, MARK_KEYSPACE, MARK_KEY) !== undefined;
+}
+
+/** The mark of a shard as text; empty if it has none. */
+export function importMarkOf(data: Pick<GroupData, "get">, shard: ShardId): string {
+  const value = data.get(shard, MARK_KEYSPACE, MARK_KEY)?.value;
+  return value === undefined ? "" : fromUtf8(value);
 }
 
 /** Sets the mark of a shard, or deletes it. */

@@ -224,9 +224,7 @@ export class KeyValueMachine implements StateMachine {
       counters,
     } = decodeDump(dump);
     const { data } = this;
-    // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
-    data.writeBack();
-    data.counters.restore(counters);
+    data.restored(counters);
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);

@@ -7,7 +7,13 @@ import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
-import { DataError, keyspaceFull, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import {
+  DataError,
+  keyspaceFull,
+  readOnlyCopy,
+  TransactionAborted,
+  transactionTooLarge,
+} from "../../data/errors.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
 import { EVICTED } from "../../data/key-events.ts";
@@ -63,6 +69,9 @@ export class WriteTransaction implements Transaction {
   onRefusal: (() => void) | undefined;
   /** To be set after `begin` if the keyspace has a size limit. See `lacksRoom`. */
   roomBytes = Number.POSITIVE_INFINITY;
+  /** To be set after `begin`. A step may then write only after it has changed an import mark. */
+  isReadOnlyCopy = false;
+  #hasChangedMark = false;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;
   readonly #kept: KeptCollections;
@@ -127,6 +136,7 @@ export class WriteTransaction implements Transaction {
     this.keyspace = keyspace;
     this.#revision = revision;
     this.onRefusal = undefined;
+    this.isReadOnlyCopy = false;
     this.roomBytes = Number.POSITIVE_INFINITY;
     this.#newIds = 0;
     this.#writtenPages = undefined;
@@ -361,6 +371,7 @@ export class WriteTransaction implements Transaction {
   }
 
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void {
+    this.#hasChangedMark = true;
     this.add(markMutation(this.scope.useMark(shard), value));
   }
 
@@ -397,6 +408,7 @@ export class WriteTransaction implements Transaction {
 
   savepoint(): void {
     this.keptPages.recycle();
+    this.#hasChangedMark = false;
     this.#savepoint = this.#overlay.mutations.length;
     this.#savedLoggedBytes += this.#loggedBytes + this.#replyBytes;
     this.#savedEditedBytes += this.#editedBytes + this.#pageBytes;
@@ -489,6 +501,8 @@ export class WriteTransaction implements Transaction {
   /** Like `add`, for the mutations of an open collection, which already holds their result. */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
+    // This comes after the mutation, because only then does the rollback drop the collection that was edited in place.
+    if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
     // Compact only at twice the limit, or a transaction near the limit would compact after every write. `reserve` enforces the exact limit
     // at the end of the command.

@@ -8,7 +8,7 @@
  *    that everything before 650 is applied, and so is 700.
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and skips 700.
  */
-import type { Client } from "../../../client/cluster-client.ts";
+import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { type Job, JobError } from "../../job.ts";
@@ -26,6 +26,8 @@ import { Target } from "./target.ts";
 import { wordsOf } from "./units.ts";
 
 export interface FollowOptions extends ServerOptions {
+  /** The cluster refuses the writes of other clients until the import ends. */
+  readonly isReadOnly: boolean;
   /** Whether the import may delete what the cluster holds. `reason` says why it cannot continue. */
   mayEmpty(reason: string): Promise<boolean>;
   caughtUp(): Promise<void>;
@@ -48,6 +50,7 @@ export async function followRedis(
   location: string,
   options: FollowOptions,
 ): Promise<FollowResult> {
+  if (options.isReadOnly) await Client.runnerOf(client).expectFeature("readOnlyImports", "--read-only");
   const result = { keys: 0, writes: 0 };
   for (let loss: BacklogLost | undefined; ; ) {
     using run = new Run(outer, client, options, result);
@@ -88,7 +91,7 @@ class Run {
     this.#job = { ...outer, signal: this.#stop.signal };
     this.#options = options;
     this.#result = result;
-    this.#target = new Target(this.#job, client);
+    this.#target = new Target(this.#job, client, options.isReadOnly);
     outer.signal.throwIfAborted();
     outer.signal.addEventListener("abort", this.#interrupted);
   }

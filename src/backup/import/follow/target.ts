@@ -2,7 +2,9 @@
  * The cluster that receives the copy. Every write goes into a MULTI block that begins with a compare-and-set of one shard's mark. So a block
  * can be repeated after a lost reply, and no block of an earlier run takes effect once this run has replaced the marks.
  */
+
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
+import { READ_ONLY_VERSION } from "../../../../protocol/import-marks.ts";
 import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
 import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
@@ -82,10 +84,13 @@ export class Target {
   readonly #databases = new Map<number, Database>();
   readonly #marks: readonly ShardMark[];
   readonly #run: string;
+  #isReadOnly: boolean;
   #versions = 0;
   #warnedMs = 0;
 
-  constructor(job: Job, client: Client) {
+  /** `isReadOnly`: the marks make the cluster refuse other writes. They also do if an earlier run has asked for that. */
+  constructor(job: Job, client: Client, isReadOnly = false) {
+    this.#isReadOnly = isReadOnly;
     this.#job = job;
     this.#runner = Client.runnerOf(client);
     this.#destinations = new Destinations(job, client, false);
@@ -238,7 +243,9 @@ export class Target {
     mark: ShardMark,
     text: string | undefined,
   ): Promise<Outcome> {
-    const version = text === undefined ? "" : `${this.#run}-${++this.#versions}`;
+    this.#isReadOnly ||= mark.version.startsWith(READ_ONLY_VERSION);
+    const prefix = this.#isReadOnly ? READ_ONLY_VERSION : "";
+    const version = text === undefined ? "" : `${prefix}${this.#run}-${++this.#versions}`;
     const swap = [
       IMPORTMARK,
       key,

@@ -362,6 +362,7 @@ test("every error of the node has its code", async () => {
     OVERLOADED: "TRYAGAIN why",
     KEYSPACE_FULL: "OOM command not allowed when used memory > 'maxmemory': why",
     READ_ONLY: "MISCONF why",
+    READ_ONLY_COPY: "READONLY You can't write against a read only replica: why",
     RESTORING: "LOADING why",
     UNAUTHENTICATED: "NOAUTH why",
     DENIED: "NOPERM why",
