@@ -65,6 +65,7 @@ export type {
   Join,
   Rebalance,
   Recover,
+  SetAutoSplit,
   SetReplicas,
   SplitGroup,
   TransferLeader,

@@ -322,6 +322,7 @@ const requests: Record<string, ClientRequest> = {
   splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
   activity: { kind: "activity", subject: "busiest", user: "ada" },
   setReplicas: { kind: "setReplicas", replicas: 5, dryRun: false, forwarded: false },
+  setAutoSplit: { kind: "setAutoSplit", isOn: false, forwarded: false },
   changeRestore: { kind: "changeRestore", action: "abandon", token: 0, catalog: undefined, forwarded: false },
   restoreData: {
     kind: "restoreData",

@@ -40,12 +40,14 @@ export interface Join {
   readonly forwarded: boolean;
   /** Default: the first release. A cluster at feature level 1 does not read it. */
   readonly program?: Program;
+  /** The member whose replicas a new node takes over. Is sent only together with `program`. */
+  readonly replaces?: NodeId | undefined;
 }
 
 const joinBody: Body<Join> = {
   byteFields: {},
-  encode(writer, { node, incarnation, address, labels, forwarded, program }) {
-    writer.arrayHeader(program === undefined ? 5 : 7);
+  encode(writer, { node, incarnation, address, labels, forwarded, program, replaces }) {
+    writer.arrayHeader(program === undefined ? 5 : replaces === undefined ? 7 : 8);
     writer.text(node);
     writer.text(incarnation);
     writer.text(address);
@@ -59,10 +61,11 @@ const joinBody: Body<Join> = {
     if (program === undefined) return;
     writer.text(program.version);
     writer.uint(program.featureLevel);
+    if (replaces !== undefined) writer.text(replaces);
   },
   decode(reader) {
     const fields = reader.arrayHeader();
-    if (fields !== 5 && fields !== 7) reader.refuse(`a body of ${fields} items instead of 5 or 7`);
+    if (![5, 7, 8].includes(fields)) reader.refuse(`a body of ${fields} items instead of 5, 7 or 8`);
     const node = decodeNode(reader);
     const incarnation = reader.text();
     const address = reader.text();
@@ -81,13 +84,15 @@ const joinBody: Body<Join> = {
       forwarded: reader.bool(),
     } as const;
     if (fields === 5) return join;
-    return { ...join, program: { version: reader.text(), featureLevel: reader.uint() } };
+    const program = { version: reader.text(), featureLevel: reader.uint() };
+    return { ...join, program, ...(fields === 8 && { replaces: decodeNode(reader) }) };
   },
 };
 
 const join = adminRequest({
   type: 38,
   changesCluster: () => true,
+  featureFor: ({ replaces }) => (replaces === undefined ? undefined : "replacements"),
   target: "administration",
   needsShards: false,
   body: joinBody,
@@ -212,6 +217,18 @@ const setReplicas = adminRequest({
   describe: ({ dryRun, replicas }) => `${dryRun ? "dry run of a " : ""}change to ${replicas} replicas`,
 });
 
+/** Turns the automatic splits of Raft groups on or off. The answer comes when the system group has committed the setting. */
+export interface SetAutoSplit extends RequestOf<typeof setAutoSplit> {}
+const setAutoSplit = adminRequest({
+  type: 46,
+  changesCluster: () => true,
+  feature: "replacements",
+  target: "administration",
+  needsShards: true,
+  body: arrayBody("setAutoSplit", { isOn: BOOL, forwarded: BOOL }),
+  describe: ({ isOn }) => `change of auto-split to ${isOn ? "on" : "off"}`,
+});
+
 export const MEMBER_REQUESTS = {
   join,
   changeMember,
@@ -221,4 +238,5 @@ export const MEMBER_REQUESTS = {
   transferLeader,
   splitGroup,
   setReplicas,
+  setAutoSplit,
 };

@@ -79,6 +79,8 @@ const accessStatus = {
   requires: optional(list(text)),
   /** Missing before 0.4.0. */
   risks: optional(list(record<AccessRisk>(accessRisk))),
+  /** The connected members that have not proven their identity. Missing if the node has neither a certificate nor a secret, and before 0.5.0. */
+  unproven: optional(list(node)),
 };
 
 /** The certificate of a node. Times are in milliseconds since the Unix epoch. */
@@ -285,7 +287,9 @@ const splittingStatus = {
   groups: number,
   /** Whether a client has used several shards of the only group atomically. */
   isPinned: boolean,
-  /** `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`, `memberDown`, `splitting`. */
+  /** `false` after `auto-split off`. Missing before 0.5.0. */
+  autoSplit: optional(boolean),
+  /** `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`, `turnedOff`, `memberDown`, `splitting`. */
   reason: text,
   /** The same for people, as lines of text. */
   explanation: list(text),
@@ -341,6 +345,8 @@ const clusterStatus = {
       address: text,
       state: oneOf(...MEMBER_STATES),
       standing: oneOf(...NODE_STANDINGS),
+      /** The member that this node has joined to replace, until either is removed. */
+      replaces: optional(node),
       /** Milliseconds since any answering node heard from it; `null`: never. */
       lastSeenMs: nullable(number),
       /** Up to a minute old; `null`: unknown. */

@@ -1,6 +1,7 @@
 /** The table of all commands, for the REPL and for `flotilla`, in the order in which help lists them. */
 
 import type { Action, Command, JobAction } from "./command.ts";
+import { AUTO_SPLIT_COMMAND } from "./commands/auto-split.ts";
 import { DOCTOR_COMMAND } from "./commands/doctor.ts";
 import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
 import { JOB_COMMANDS } from "./commands/jobs.ts";
@@ -38,6 +39,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       ...REPLICA_COMMANDS,
       REPLICA_COUNT_COMMAND,
       SPLIT_COMMAND,
+      AUTO_SPLIT_COMMAND,
       REPAIR_COMMAND,
       RECOVER_COMMAND,
     ],

@@ -552,6 +552,11 @@ export class Client {
     );
   }
 
+  /** Turns the automatic splits of Raft groups on or off. `splitGroup` works either way. */
+  async setAutoSplit(isOn: boolean): Promise<void> {
+    await this.#runner.run({ kind: "setAutoSplit", isOn, forwarded: false }, BOOLEAN, "any");
+  }
+
   /**
    * Sets the number of voters of every Raft group. Resolves when that is committed, before the replicas move, with warnings: for example,
    * that the groups will split permanently. `dryRun` changes nothing, and returns the same warnings.

@@ -204,6 +204,7 @@ export const SIGNATURES = {
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
   splitGroup: { shard, options: optionsOf({ force: flag }) },
+  setAutoSplit: { isOn: (given, name, method) => flag(given ?? undefined, name, method) },
   setReplicas: { replicas: integer(1, REPLICAS_MAX), options: optionsOf({ dryRun: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },
   repair: { options: optionsOf({ shard, onProgress: nullable(callback) }) },

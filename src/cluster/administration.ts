@@ -47,6 +47,7 @@ import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
 import { decideReplicaCount } from "./placement/replica-count-request.ts";
+import { decideAutoSplit } from "./placement/split-request.ts";
 import type { Restores } from "./restores.ts";
 import { explainJoin } from "./status/join-explanation.ts";
 import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
@@ -222,6 +223,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     changeRequirement: requirements,
     changeRestore: deps.restores,
     splitGroup: { decide: (request) => placement.decideSplit(request, deps.timeoutMs) },
+    setAutoSplit: { decide: (request) => decideAutoSplit(membership, request) },
     setReplicas: { decide: (request) => decideReplicaCount(membership, request) },
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },

@@ -46,6 +46,7 @@ const OWN_SETTINGS: readonly SettingKey[] = [
   "data",
   "peers",
   "join",
+  "replaces",
   "joinTokenFile",
   "supersedeStart",
   "advertise",

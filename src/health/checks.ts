@@ -7,8 +7,16 @@ import { expiryWarning } from "./certificates.ts";
 import { checkDiskLimits } from "./disk-limits.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
-import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
+import {
+  canChangeReplicas,
+  canReplace,
+  failuresSurvivedBy,
+  isAtomicAcrossGroups,
+  lowerReplicaCount,
+  saferReplicaCount,
+} from "./growth.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
+import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
@@ -18,12 +26,13 @@ import {
   SYSTEM_GROUP_AT_RISK,
 } from "./system-group.ts";
 import { checkTransactions } from "./transactions.ts";
+import { checkProofs } from "./unproven-nodes.ts";
 import { upgradeText } from "./upgrade.ts";
 
 type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 
 export const CHECKS: Readonly<Record<string, Check>> = {
-  nodes: checkNodes,
+  nodes: (status) => [...checkNodes(status), ...checkReplacements(status)],
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
   disks: checkDisks,
@@ -31,7 +40,11 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),
-  access: (status, nowMs) => [...onEachNode(checkAccess)(status, nowMs), ...checkUsers(status)],
+  access: (status, nowMs) => [
+    ...onEachNode(checkAccess)(status, nowMs),
+    ...checkProofs(status),
+    ...checkUsers(status),
+  ],
   backups: checkBackups,
 };
 
@@ -57,18 +70,19 @@ function unreported({ id, version }: NodeStatus, subject: string): Finding {
   );
 }
 
-function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
+function* checkNodes({ available, featureLevel, nodes }: ClusterStatus): Iterable<Finding> {
   const responding = new Set(
     nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
   );
   for (const { address, id, lastSeenMs, standing, state, status } of nodes) {
     if (standing === "removed") continue;
     if (status === null) {
-      // A replacement needs a majority.
+      const flag = canReplace(featureLevel) ? ` with --replaces ${id},` : "";
+      // A replacement needs a majority, and `checkReplacements` reports one that has begun.
       const replace =
-        available < 1
+        available < 1 || nodes.some(({ replaces }) => replaces === id)
           ? ""
-          : ` If its disk is lost, join a new node and run: flotilla replace ${id} <new node>`;
+          : ` If its disk is lost, join a new node${flag} and run: flotilla replace ${id} <new node>`;
       const seen = lastSeenMs === null ? "" : `, last seen ${ago(lastSeenMs)}`;
       yield finding(
         "warning",
@@ -155,11 +169,15 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
         ? "one more failure makes shards unavailable"
         : `${counted(toleratedFailures, "more node")} may fail`;
     const draining = members.filter(({ standing }) => standing === "draining");
-    const lacking = replicas - (members.length - draining.length);
+    const staying = withoutReplaced(members.filter(({ standing }) => standing === "member")).length;
+    const lacking = replicas - staying;
+    const lower = canChangeReplicas(cluster.featureLevel) ? lowerReplicaCount(staying, replicas) : undefined;
     let remedy = "Fix any full disk, then wait for the replicas to catch up: flotilla status --watch";
     if (down !== "") remedy = `Start or replace ${down}, and stop no other node until then.`;
     else if (lacking > 0 && draining.length > 0)
       remedy = `Add ${counted(lacking, "node")}, or end the drain with: flotilla drain ${draining[0]!.id} --undo`;
+    else if (lower !== undefined)
+      remedy = `To stay at ${staying} nodes, run: flotilla replicas ${lower}. Otherwise, add ${counted(lacking, "node")} with: ${JOIN}`;
     else if (lacking > 0) remedy = `Add ${counted(lacking, "node")} with: ${JOIN}`;
     yield finding(
       "warning",
@@ -198,7 +216,9 @@ function* checkSpares({
 }: ClusterStatus): Iterable<Finding> {
   if (!canChangeReplicas(featureLevel) || redundancy === undefined) return;
   if (redundancy.replicas < 3 || redundancy.missing > 0 || outlook.underWay + outlook.toCome > 0) return;
-  const running = nodes.filter(({ standing, status }) => standing === "member" && status !== null);
+  const running = withoutReplaced(
+    nodes.filter(({ standing, status }) => standing === "member" && status !== null),
+  );
   const spares = running
     .map(({ id }) => id)
     .filter(

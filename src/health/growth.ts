@@ -14,6 +14,11 @@ export function canChangeReplicas(featureLevel = 1): boolean {
   return featureLevel >= levelOf("coordinator").level;
 }
 
+/** Whether the cluster knows `--replaces` and `auto-split`. */
+export function canReplace(featureLevel = 1): boolean {
+  return featureLevel >= levelOf("replacements").level;
+}
+
 /** What changes for clients when the only group splits, as a sentence. */
 export function costOfSplit(featureLevel: number | undefined): string {
   return isAtomicAcrossGroups(featureLevel)
@@ -24,6 +29,12 @@ export function costOfSplit(featureLevel: number | undefined): string {
 /** How many of a group's voters may fail. */
 export function failuresSurvivedBy(voters: number): number {
   return Math.floor((voters - 1) / 2);
+}
+
+/** The number of replicas that suits a cluster that has shrunk to `nodes` nodes; `undefined` if it needs no change, or would survive no failure. */
+export function lowerReplicaCount(nodes: number, replicas: number): number | undefined {
+  // A number below that of the nodes would split the groups.
+  return nodes < replicas && failuresSurvivedBy(nodes) > 0 ? nodes : undefined;
 }
 
 /** The number of replicas with which `nodes` nodes survive the most failures; `undefined` if `replicas` survive as many. */

@@ -64,7 +64,7 @@ async function waitOutPromise(services: Services, promiseMs: number): Promise<vo
 async function join(services: Services, identity: Identity, isStopping: () => boolean): Promise<Identity> {
   const { node, incarnation, seeds, initialMembers, metadata } = identity;
   if (initialMembers.length > 0 || metadata.clusterId !== "") return identity;
-  const hasProof = services.env.transport.certificate !== undefined || services.options.secrets !== undefined;
+  const { hasProof } = services;
   if (services.config.joinToken !== undefined && !hasProof) {
     throw new StartError(
       "a cluster with users admits only nodes that prove their identity: also start this one with --tls-cert, --tls-key and " +
@@ -77,8 +77,10 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
     address: addressOf(services.config),
     labels: services.config.labels ?? {},
     program: services.program,
+    replaces: services.config.replaces,
   };
-  const cluster = await joinCluster(services.env, seeds, request, isStopping, services.config.joinToken);
+  const credentials = { token: services.config.joinToken, hasProof };
+  const cluster = await joinCluster(services.env, seeds, request, isStopping, credentials);
   if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
   services.inherit(cluster.requires ?? []);
   const joined = { ...identity, metadata: metadataOfJoined(cluster), lastStart: services.lastStart };

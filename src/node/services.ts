@@ -191,15 +191,22 @@ export class Services {
     });
   }
 
+  /** Whether this node can prove its identity to other nodes. */
+  get hasProof(): boolean {
+    return this.env.transport.certificate !== undefined || this.options.secrets !== undefined;
+  }
+
   get accessStatus(): AccessStatus {
     const { isOpenToAll, users } = this.access;
     const { host, http } = this.config;
+    const unproven = this.peers.status().filter(({ id, connected }) => connected && !this.peers.isProven(id));
     return {
       users: users.length,
       isOpen: isOpenToAll,
       isExposed: !isLoopback(host) || !isLoopback(http?.host ?? host),
       requires: this.enforcement.names,
       risks: this.access.riskyUsers.risks,
+      ...(this.hasProof && { unproven: unproven.map(({ id }) => id) }),
     };
   }
 

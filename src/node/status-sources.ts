@@ -6,7 +6,7 @@ import type { Placement } from "../cluster/placement/placement.ts";
 import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
 import { nodeStatus } from "../cluster/status/node-status.ts";
 import { splittingStatus } from "../cluster/status/splitting-status.ts";
-import { currentSettings } from "../cluster/system/cluster-metadata.ts";
+import { currentSettings, replacedBy } from "../cluster/system/cluster-metadata.ts";
 import { addressOf } from "../settings/config.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
@@ -95,6 +95,7 @@ export function collectClusterStatus(
       state: view.stateOf(node) ?? "alive",
       load: view.loadOf(node),
       standing: membership.metadata.nodes[node]?.state ?? "member",
+      replaces: replacedBy(membership.metadata.nodes, node),
     })),
     sets: membership.replicaSets,
     replicas: currentSettings(membership.metadata).replicas,

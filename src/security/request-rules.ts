@@ -92,6 +92,7 @@ export const REQUEST_RULES: {
   join: { command: "manage|join" },
   changeReplica: { command: "manage|replicas" },
   splitGroup: { command: "manage|replicas" },
+  setAutoSplit: { command: "manage|replicas" },
   setReplicas: { command: "manage|replicas" },
   rebalance: { command: "manage|replicas" },
   transferLeader: { command: "manage|replicas" },

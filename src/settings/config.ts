@@ -24,6 +24,8 @@ export interface NodeConfig {
   readonly members: readonly Member[];
   /** Addresses of nodes of the cluster to join. */
   readonly seeds?: readonly string[];
+  /** The member in whose place the node joins. */
+  readonly replaces?: NodeId | undefined;
   /** Proves that the node may join a cluster with users. */
   readonly joinToken?: string | undefined;
   /** The number of a start that ran on another data directory, which this one replaces. */

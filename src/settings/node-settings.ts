@@ -62,6 +62,11 @@ export const NODE_SETTINGS = {
     help: "join a running cluster at the first start, through any of these nodes: host:port,host:port,...; a host name stands for all its addresses",
     parse: parseSeeds,
   }),
+  replaces: setting<NodeId>({
+    placeholder: "id",
+    help: "with --join: take over the replicas of this member, and count as one node with it, so that no Raft group splits; flotilla replace completes the change",
+    parse: parseId,
+  }),
   joinTokenFile: setting<string>({
     placeholder: "file",
     help: "read the token for joining a cluster with users from this file: see flotilla token --help",
@@ -69,7 +74,7 @@ export const NODE_SETTINGS = {
   }),
   supersedeStart: setting<number>({
     placeholder: "number",
-    help: "readmit a data directory that the cluster refuses as an outdated copy; may lose writes, so read docs/operations.md first",
+    help: "readmit a data directory that the cluster refuses as an outdated copy; may lose writes, so read docs/internals/copied-directories.md first",
     parse: numberFrom(1, 1_000_000_000),
   }),
   advertise: setting<string>({

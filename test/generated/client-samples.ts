@@ -216,6 +216,7 @@ export function clusterSamples(address: string): ClusterSamples {
     demoteReplica: [stranger, { shard: 0 }],
     removeReplica: [stranger, { shard: 0 }],
     setReplicas: [3, { dryRun: true }],
+    setAutoSplit: [true],
     splitGroup: [0, { force: false }],
     rebalance: [{ dryRun: true }],
     repair: [{ shard: 0, onProgress: () => undefined }],

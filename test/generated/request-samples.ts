@@ -161,6 +161,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     ],
     changeReplica: [{ request: { action: "add", node, shard, forwarded }, command: "manage|replicas" }],
     setReplicas: [{ request: { replicas: 3, dryRun: false, forwarded }, command: "manage|replicas" }],
+    setAutoSplit: [{ request: { isOn: true, forwarded }, command: "manage|replicas" }],
     splitGroup: [{ request: { at: shard, isForced: false, forwarded }, command: "manage|replicas" }],
     rebalance: [{ request: { dryRun: true, forwarded }, command: "manage|replicas" }],
     transferLeader: [{ request: { to: node, shard, forwarded }, command: "manage|replicas" }],

@@ -48,6 +48,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   rebalance: ["rebalance --dry-run"],
   split: ["split", "split --at 999"],
   replicas: ["replicas", "replicas 3"],
+  "auto-split": ["auto-split", "auto-split off"],
   "transfer-leader": ["transfer-leader n1"],
   "user set": ["user set app off"],
   "user list": ["user list"],

@@ -99,48 +99,59 @@ test("a learner may be one of the last replicas", () => {
   expect(costOfLearners(plenty, "n3", undefined)).toBeUndefined();
 });
 
+/** Runs commands against nodes that report `status`. `replicas` collects the numbers that the commands set. */
+function operatorOf(status: ClusterStatus) {
+  const world = new FakeWorld();
+  const cluster = new FakeCluster(world, 3, 4);
+  const changes: string[] = [];
+  const replicas: number[] = [];
+  for (const node of cluster.nodes) {
+    node.behave((request) => {
+      if (request.kind === "status") return { kind: "clusterStatus", status };
+      if (request.kind === "setReplicas") {
+        if (!request.dryRun) replicas.push(request.replicas);
+        return { kind: "value", value: new Uint8Array(), ageMs: 0 };
+      }
+      if (request.kind !== "changeMember") return "serve";
+      changes.push(request.action);
+      return { kind: "boolean", value: true };
+    });
+  }
+  const run = async (args: string[], answer?: string) => {
+    const said = { out: "", errors: "", questions: 0 };
+    const code = await world.until(
+      runOnce(args, {
+        variables: {},
+        look: { tables: false, colors: false },
+        connect: (options) => Client.open({ ...options, addresses: cluster.addresses }, world),
+        readInput: () => Promise.resolve(new Uint8Array()),
+        writeOut: (bytes) => {
+          said.out += fromUtf8(bytes);
+        },
+        flush: () => Promise.resolve(),
+        wait: () => Promise.resolve(),
+        writeError: (text) => {
+          said.errors += text;
+        },
+        ask:
+          answer === undefined
+            ? undefined
+            : () => {
+                said.questions++;
+                return Promise.resolve(answer);
+              },
+      }),
+    );
+    return { code, ...said, changes: changes.splice(0).length };
+  };
+  return { run, replicas };
+}
+
 test.each(["drain n2", "remove n2", "replace n2 n3"])(
   "%s warns a script and asks a person, and --yes skips the question",
   async (line) => {
     const command = line.split(" ");
-    const world = new FakeWorld();
-    const cluster = new FakeCluster(world, 3, 4);
-    const changes: string[] = [];
-    for (const node of cluster.nodes) {
-      node.behave((request) => {
-        if (request.kind === "status") return { kind: "clusterStatus", status: three };
-        if (request.kind !== "changeMember") return "serve";
-        changes.push(request.action);
-        return { kind: "boolean", value: true };
-      });
-    }
-    const run = async (args: string[], answer?: string) => {
-      const said = { out: "", errors: "", questions: 0 };
-      const code = await world.until(
-        runOnce(args, {
-          variables: {},
-          look: { tables: false, colors: false },
-          connect: (options) => Client.open({ ...options, addresses: cluster.addresses }, world),
-          readInput: () => Promise.resolve(new Uint8Array()),
-          writeOut: (bytes) => {
-            said.out += fromUtf8(bytes);
-          },
-          flush: () => Promise.resolve(),
-          wait: () => Promise.resolve(),
-          writeError: (text) => {
-            said.errors += text;
-          },
-          ask:
-            answer === undefined
-              ? undefined
-              : () => {
-                  said.questions++;
-                  return Promise.resolve(answer);
-                },
-        }),
-      );
-      return { code, ...said, changes: changes.splice(0).length };
-    };
+    const { run } = operatorOf(three);
     const warned = { errors: expect.stringContaining("warning: without n2, 2 nodes are left") };
     const script = await run(command);
     expect(script).toMatchObject({ code: 0, questions: 0, changes: 1, ...warned });
@@ -155,3 +166,35 @@ test.each(["drain n2", "remove n2", "replace n2 n3"])(
     expect(await run([...command, "--yes"], "n")).toMatchObject({ code: 0, questions: 0, changes: 1 });
   },
 );
+
+const four = statusOf({ n1: "member", n2: "member", n3: "member", n4: "member" });
+const replacing = {
+  ...four,
+  nodes: four.nodes.map((node) => (node.id === "n4" ? { ...node, replaces: nodeId("n3") } : node)),
+};
+
+test("a node and its replacement count as one", () => {
+  expect(costOfLeaving(replacing, "n3")).toBeUndefined();
+  expect(costOfLeaving(replacing, "n4")).toBeUndefined();
+  expect(costOfLeaving(replacing, "n1")).toContain("2 nodes are left");
+});
+
+test("remove lowers the number of replicas only if a person agrees", async () => {
+  const { run, replicas } = operatorOf({
+    ...four,
+    featureLevel: 4,
+    redundancy: { ...four.redundancy!, replicas: 5 },
+  });
+  const advised = { code: 0, questions: 0, errors: expect.stringContaining("flotilla replicas 3") };
+  expect(await run(["remove", "n4"])).toMatchObject(advised);
+  expect(await run(["remove", "n4", "--yes"], "y")).toMatchObject(advised);
+  expect(replicas).toEqual([]);
+  expect(await run(["remove", "n4"], "y")).toMatchObject({ code: 0, questions: 2, changes: 1 });
+  expect(replicas).toEqual([3]);
+});
+
+test("remove offers no number of replicas that survives no failure", async () => {
+  const { run, replicas } = operatorOf({ ...three, featureLevel: 4 });
+  expect(await run(["remove", "n3"], "y")).toMatchObject({ code: 0, questions: 1 });
+  expect(replicas).toEqual([]);
+});

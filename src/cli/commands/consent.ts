@@ -4,6 +4,7 @@ import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
+import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -66,7 +67,7 @@ export function costOfLeaving(status: ClusterStatus, node: string): string | und
     const what = stuck.length === 1 ? "1 shard has" : `${stuck.length} shards have`;
     return `${what} no majority, and can't leave ${node} until ${down.join(", ")} ${down.length === 1 ? "is" : "are"} started again. If the disks are lost, see recover --help.`;
   }
-  const others = present.filter(({ id, standing }) => id !== node && standing === "member");
+  const others = withoutReplaced(present.filter(({ id, standing }) => id !== node && standing === "member"));
   // The change itself is refused.
   if (others.length === 0) return undefined;
   const downOthers = others.map(({ id }) => String(id)).filter((id) => down.includes(id));

@@ -7,7 +7,11 @@ import { bytesOf, textOf } from "./arguments.ts";
 import { costOfLeaving, DECLINED, isAccepted, YES } from "./consent.ts";
 import { parseGroup, resolveShard } from "./group-argument.ts";
 import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
+import { offerFewerReplicas } from "./replica-count.ts";
 import { untilVacated, WAIT } from "./waiting.ts";
+
+const reminderAbout = (node: string): string =>
+  `note: update the clients, load balancers and monitoring that use the address of ${node}`;
 
 export const MEMBER_COMMANDS: readonly Command[] = [
   {
@@ -42,7 +46,10 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     arguments: [NODE],
     options: [WAIT, YES],
     summary: "remove a node for good",
-    details: ["Its shards move to other nodes. Its id can't be used again."],
+    details: [
+      "Its shards move to other nodes. Its id can't be used again.",
+      "If fewer nodes than replicas remain, it offers to lower the number of replicas.",
+    ],
     examples: ["remove n2"],
     takesKeys: false,
     plan:
@@ -51,6 +58,8 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         const name = await idOfNode(context.client, fromUtf8(node!));
         if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
         await context.client.removeNode(name);
+        context.warn(reminderAbout(name));
+        await offerFewerReplicas(context, options, name);
         if (options.wait) await untilVacated(context, name);
         const move = options.wait ? "have moved" : "move";
         return textReply(true, `removed ${name}; its shards ${move} to other nodes`, { removed: name });
@@ -64,6 +73,10 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     ],
     options: [WAIT, YES],
     summary: "remove a node, give its shards to another",
+    details: [
+      "First start the successor with --join and --replaces <node>, so that no Raft",
+      "group splits.",
+    ],
     examples: ["replace n2 n4"],
     takesKeys: false,
     plan:
@@ -73,6 +86,7 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         const next = await idOfNode(context.client, fromUtf8(successor!));
         if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
         await context.client.replaceNode(name, next);
+        context.warn(reminderAbout(name));
         if (options.wait) await untilVacated(context, name);
         const move = options.wait ? "have moved" : "move";
         const json = { removed: name, successor: next };

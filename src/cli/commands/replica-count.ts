@@ -5,7 +5,8 @@ import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { bytes, duration } from "../../health/figures.ts";
-import { canChangeReplicas } from "../../health/growth.ts";
+import { canChangeReplicas, lowerReplicaCount } from "../../health/growth.ts";
+import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -22,7 +23,8 @@ export const REPLICA_COUNT_COMMAND: Command = {
     "Three replicas survive one failure, and five survive two. The command returns",
     "when the replicas have moved; interrupting it does not stop them.",
     "The number may exceed that of the nodes. A number below it lets the Raft groups",
-    "split permanently, unless the only group is pinned; the command then asks first.",
+    "split permanently, unless auto-split is off or the only group is pinned; the",
+    "command then asks first.",
   ],
   examples: ["replicas", "replicas 5", "replicas 3 --yes"],
   takesKeys: false,
@@ -51,6 +53,36 @@ function planReplicas([argument]: readonly Uint8Array[], options: Options): Acti
     await context.client.setReplicas(wanted);
     return countReply(await untilReplicated(context, wanted), wanted, wanted !== replicas);
   };
+}
+
+/** Offers to lower the number of replicas if too few nodes remain after the removal of `node`. `--yes` and scripts get only the advice. */
+export async function offerFewerReplicas(
+  context: CommandContext,
+  { yes }: Options,
+  node: string,
+): Promise<void> {
+  const { ask, client, warn } = context;
+  try {
+    const { featureLevel, nodes, redundancy } = await client.status();
+    if (redundancy === undefined || !canChangeReplicas(featureLevel)) return;
+    // Draining nodes count, because they may hold replicas again.
+    const left = withoutReplaced(
+      nodes.filter(({ id, standing }) => id !== node && standing !== "removed"),
+    ).length;
+    const wanted = lowerReplicaCount(left, redundancy.replicas);
+    if (wanted === undefined) return;
+    warn(
+      `${left} nodes remain for ${redundancy.replicas} replicas. Unless another node will join, lower the number: flotilla replicas ${wanted}`,
+    );
+    if (yes !== undefined || ask === undefined || !(await isConfirmed(ask, "Lower it now?"))) return;
+    if ((await askAbout(context, wanted, false)) !== undefined) return;
+    await client.setReplicas(wanted);
+    warn(`${wanted} replicas of each shard`);
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    // The removal has succeeded, so the command must not fail.
+    warn(`warning: cannot check or lower the number of replicas: ${error.message}`);
+  }
 }
 
 /** Returns the reply if the change must not be made. */
@@ -84,7 +116,7 @@ function untilReplicated(context: CommandContext, wanted: number): Promise<Clust
 }
 
 function countReply({ nodes }: ClusterStatus, replicas: number, changed: boolean): Reply {
-  const members = nodes.filter(({ standing }) => standing === "member");
+  const members = withoutReplaced(nodes.filter(({ standing }) => standing === "member"));
   const down = members.filter(({ status }) => status === null).map(({ id }) => id);
   const lines = [`${counted(replicas, "replica")} of each shard`];
   if (members.length < replicas)

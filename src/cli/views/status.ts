@@ -168,7 +168,16 @@ function nodesTable(status: ClusterStatus, look: Look): string {
       own?.version ?? node.load?.version ?? NONE,
     ]);
   }
-  return [table.toString(), ...status.nodes.flatMap((node) => notesOn(status, node, look))].join("\n");
+  const replacements = status.nodes.flatMap(({ id, replaces }) =>
+    replaces === undefined
+      ? []
+      : [`${id}: replaces ${replaces}; to complete that, run: flotilla replace ${replaces} ${id}`],
+  );
+  return [
+    table.toString(),
+    ...status.nodes.flatMap((node) => notesOn(status, node, look)),
+    ...replacements,
+  ].join("\n");
 }
 
 /** The number of groups that a node holds, and their share of the keys. */

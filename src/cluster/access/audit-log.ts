@@ -52,6 +52,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   recover: true,
   redisClients: false,
   repair: false,
+  setAutoSplit: true,
   setReplicas: true,
   status: false,
   topology: false,

@@ -70,6 +70,8 @@ export interface LastStart {
   readonly labels: Readonly<Record<string, string>>;
   /** Missing if a version before 0.3.0 ran last. */
   readonly security?: SavedSecurity;
+  /** Like the seeds, it outlasts a start that ends before the node has joined. */
+  readonly replaces?: NodeId | undefined;
 }
 
 /** The security settings of the last run, with absolute paths. */
@@ -285,13 +287,13 @@ export interface KnownNode extends LastStart {
 
 /** What the next start finds as the last one. */
 export function lastStartOf(config: NodeConfig, requires: readonly Requirement[]): LastStart {
-  const { host, port, labels = {}, tls, clusterSecretFile } = config;
+  const { host, port, labels = {}, tls, clusterSecretFile, replaces } = config;
   const security = {
     requires,
     tls: tls && { cert: resolve(tls.cert), key: resolve(tls.key), ca: resolve(tls.ca) },
     clusterSecretFile: clusterSecretFile && resolve(clusterSecretFile),
   };
-  return { host, port, address: addressOf(config), labels, security };
+  return { host, port, address: addressOf(config), labels, security, ...(replaces && { replaces }) };
 }
 
 /** Throws `StartError` if the configuration contradicts the identity. */

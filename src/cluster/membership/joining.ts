@@ -1,10 +1,11 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { FIRST_LEVEL, featuresAt } from "../../../protocol/features.ts";
+import { FIRST_LEVEL, featuresAt, levelOf } from "../../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
 import { REQUIREMENTS, type Requirement } from "../../../protocol/requirements.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { Env, Transport } from "../../env/env.ts";
+import { UNPROVEN_CAUSE, UNPROVEN_REMEDY } from "../../health/unproven-nodes.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { ONLY_TLS } from "../../net/handshake.ts";
 import { StartError } from "../../settings/start-error.ts";
@@ -25,6 +26,12 @@ const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
   "DENIED",
 ]);
 
+interface Credentials {
+  readonly token: string | undefined;
+  /** Whether the node has a certificate or a secret. */
+  readonly hasProof: boolean;
+}
+
 /**
  * Joins the cluster of the nodes at `seeds`, with a token if it has users. Tries again until the cluster admits this node. Resolves with `undefined` once `isOver`
  * returns true, and rejects with `StartError` if the cluster refuses the node for good.
@@ -34,7 +41,7 @@ export async function joinCluster(
   seeds: readonly string[],
   node: Omit<Join, "kind" | "forwarded">,
   isOver: () => boolean,
-  token?: string,
+  credentials: Credentials,
 ): Promise<JoinedCluster | undefined> {
   const hasCertificate = env.transport.certificate !== undefined;
   let logged = "";
@@ -42,9 +49,9 @@ export async function joinCluster(
   let isEncrypted = hasCertificate;
   while (!isOver()) {
     try {
-      const { clock, random, transport } = env;
+      const { clock, log, random, transport } = env;
       const used = isEncrypted ? encrypting(transport) : transport;
-      return await ask({ clock, random, transport: used }, seeds, node, token);
+      return await ask({ clock, log, random, transport: used }, seeds, node, credentials);
     } catch (error) {
       if (!(error instanceof FlotillaError)) throw error;
       const isTlsMissing = hasCertificate && !isEncrypted && error.code === "UNAUTHENTICATED";
@@ -94,20 +101,35 @@ export async function findCluster(
 }
 
 async function ask(
-  env: Pick<Env, "clock" | "random" | "transport">,
+  env: Pick<Env, "clock" | "random" | "transport" | "log">,
   seeds: readonly string[],
   node: Omit<Join, "kind" | "forwarded">,
-  token: string | undefined,
+  { token, hasProof }: Credentials,
 ): Promise<JoinedCluster> {
   const addresses = await resolveSeeds(env.transport, seeds);
   const login = token === undefined ? {} : { user: JOINING_USER, password: token };
   const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS, ...login }, env);
   try {
-    const { featureLevel = FIRST_LEVEL.level, tls } = await client.status({ scope: "node" });
+    const {
+      access,
+      clusterId,
+      featureLevel = FIRST_LEVEL.level,
+      tls,
+    } = await client.status({ scope: "node" });
+    const features = featuresAt(() => featureLevel);
+    if (node.replaces !== undefined && !features.isActive("replacements")) {
+      if (clusterId === "")
+        throw new FlotillaError("UNAVAILABLE", "the cluster is not bootstrapped yet", "notDone");
+      const { level, since } = levelOf("replacements");
+      const message = `--replaces needs feature level ${level}, but the cluster has level ${featureLevel}; upgrade all nodes to ${since} or later, or keep ${node.replaces} stopped and join without --replaces`;
+      throw new FlotillaError("UNSUPPORTED_VERSION", message, "notDone");
+    }
     const { program, ...rest } = node;
     // Nodes of the first release refuse a join that names a program.
-    if (program !== undefined && featuresAt(() => featureLevel).isActive("programs")) {
+    if (program !== undefined && features.isActive("programs")) {
       const cluster = await client.join({ ...rest, program });
+      if (!hasProof && access?.unproven !== undefined)
+        env.log.warn(`${node.node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
       if (cluster.requires !== undefined) return cluster;
       // Version 0.2.0 does not announce its requirements.
       const enforced = {

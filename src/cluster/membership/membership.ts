@@ -581,13 +581,21 @@ export class Membership {
     address,
     labels,
     program,
+    replaces,
   }: Join):
     | Extract<SystemCommand, { kind: "admit" }>
     | { readonly error: ErrorName; readonly message: string } {
     if (this.#lost.has(node)) return removed(node);
     const tooOld = this.#faultOfProgram(node, program);
     if (tooOld !== undefined) return { error: "UNSUPPORTED_VERSION", message: tooOld };
-    const command = { kind: "admit", node, incarnation, address, labels } as const;
+    const command = {
+      kind: "admit",
+      node,
+      incarnation,
+      address,
+      labels,
+      ...(replaces && { replaces }),
+    } as const;
     const message = faultOf(this.#metadata, command);
     if (message === undefined) return command;
     if (this.#metadata.nodes[node]?.state === "removed") return { error: "REMOVED", message };
@@ -672,7 +680,7 @@ function differenceOf(
 function wipedMessage(node: NodeId, incarnation: string, known: string): string {
   return (
     `${node} is already a member with another data directory (incarnation ${known}, found ${incarnation}). Start it with ` +
-    `its own data directory. If that is lost, start a node with a new name and --join, then run: ` +
+    `its own data directory. If that is lost, start a node with a new name, --join and --replaces ${node}, then run: ` +
     `flotilla replace ${node} <new name>`
   );
 }

@@ -12,6 +12,7 @@ import { parseAddress } from "../../lib/address.ts";
 import type { RingNode } from "../../placement/failure-domains.ts";
 import { groupCountFor } from "../../placement/group-count.ts";
 import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
+import { isEligible } from "../../placement/placement-node.ts";
 import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
@@ -200,14 +201,17 @@ export function placementInput(
   const isHeld = (id: NodeId) => systemVoters.includes(id) || shards.some((set) => isReplicaNode(set, id));
   const concerned = ids.filter((id) => !isRemoved(id) || isHeld(id));
   const bytes = new Map(concerned.map((id) => [id, bytesPerShard(id, sources)]));
-  return {
-    version,
-    nodes: concerned.map((id) => ({
+  const planned = concerned.map(
+    (id): PlanNode => ({
       ...ringNode({ id, ...nodes[id]! }),
       isLeaving: nodes[id]!.state !== "member",
       replacement: nodes[id]!.successor === "" ? undefined : nodes[id]!.successor,
       health: healthOf(id, sources),
-    })),
+    }),
+  );
+  return {
+    version,
+    nodes: withReplacements(planned, nodes),
     shards: groupsOf(shards).map(({ shards: range, desiredVoters, desiredLearners, current, version }) => {
       return {
         range,
@@ -223,6 +227,24 @@ export function placementInput(
     systemVoters,
     systemMembers: system,
   };
+}
+
+/** Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is lost or leaving. */
+function withReplacements(nodes: readonly PlanNode[], facts: ClusterMetadata["nodes"]): PlanNode[] {
+  const successors = new Map<NodeId, NodeId>();
+  for (const node of nodes) {
+    const { replaces } = facts[node.id]!;
+    const old = replaces && nodes.find(({ id }) => id === replaces);
+    if (!old) continue;
+    if (isEligible(node)) successors.set(old.id, node.id);
+    else if (isEligible(old)) successors.set(node.id, old.id);
+  }
+  return nodes.map((node) => {
+    const successor = successors.get(node.id);
+    return successor === undefined
+      ? node
+      : { ...node, isLeaving: true, replacement: node.replacement ?? successor };
+  });
 }
 
 /** A suspected node counts as up: it often refutes the suspicion. */

@@ -1,6 +1,7 @@
 /** Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits only when it has grown. */
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
+import { withoutReplaced } from "../../health/replacements.ts";
 import { groupCountFor } from "../../placement/group-count.ts";
 import {
   type ClusterMetadata,
@@ -19,13 +20,15 @@ export type SplitReason =
   | "enoughGroups"
   /** Clients use several shards atomically, which a split would slow down, or below feature level 4 break. */
   | "pinned"
+  /** An operator has turned automatic splits off. */
+  | "turnedOff"
   /** Each group that should split has a member that is down. */
   | "memberDown"
   | "splitting";
 
 export interface SplitChoice {
   readonly reason: SplitReason;
-  /** The number of nodes that are up and not leaving. So a node that replaces a dead or draining one adds nothing. */
+  /** The number of nodes that are up and not leaving. A node that replaces another one adds nothing. */
   readonly nodes: number;
   /** The number of groups that suits these nodes. */
   readonly targetGroups: number;
@@ -36,13 +39,14 @@ export interface SplitChoice {
 }
 
 export function splitChoice(
-  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "nodes" | "shards">,
+  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "autoSplit" | "nodes" | "shards">,
   isUp: (node: NodeId) => boolean,
 ): SplitChoice {
   const settings = currentSettings(metadata);
-  const nodes = Object.entries(metadata.nodes).filter(
-    ([id, { state }]) => state === "member" && isUp(nodeId(id)),
-  ).length;
+  const running = Object.entries(metadata.nodes)
+    .filter(([id, { state }]) => state === "member" && isUp(nodeId(id)))
+    .map(([id, { replaces }]) => ({ id, replaces }));
+  const nodes = withoutReplaced(running).length;
   const targetGroups = groupCountFor(nodes, settings);
   const none = { nodes, targetGroups, down: [], due: [] };
   if (settings.groups === undefined) return { ...none, reason: "groupPerShard" };
@@ -53,6 +57,7 @@ export function splitChoice(
   if (wide.length === 0) return { ...none, reason: "enoughGroups" };
   // Only the sole group of a cluster can be pinned.
   if (wide.some(({ isPinned }) => isPinned)) return { ...none, reason: "pinned" };
+  if (metadata.autoSplit === false) return { ...none, reason: "turnedOff" };
   const down = [...new Set(wide.flatMap(replicaNodesOf))].filter((node) => !isUp(node)).sort();
   const due = wide.filter((set) => replicaNodesOf(set).every(isUp));
   return { ...none, down, due, reason: due.length === 0 ? "memberDown" : "splitting" };

@@ -1,6 +1,6 @@
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { ClientResponse, ErrorResponse, SplitGroup } from "../../../protocol/messages.ts";
+import type { ClientResponse, ErrorResponse, SetAutoSplit, SplitGroup } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
 import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { isMoving } from "../../placement/plan.ts";
@@ -41,6 +41,18 @@ export function decideSplit(
   const split = { at, isForced, isAutomatic: false, deadlineMs };
   const command = { kind: "requestSplit", shards: set.shards, split } as const;
   return answer() ?? obstacleTo(set, at, isResponsive) ?? { kind: "proposal", command, answer, fault };
+}
+
+/** Decides on an operator's request to turn automatic splits on or off. */
+export function decideAutoSplit(
+  membership: Pick<Membership, "metadata">,
+  { isOn }: SetAutoSplit,
+): ClientResponse | Proposal {
+  const answer = () => ((membership.metadata.autoSplit ?? true) === isOn ? DONE : undefined);
+  // The error is not retryable, because a retry could undo another operator's change.
+  const fault = () =>
+    errorResponse("BAD_REQUEST", "another request or a new leader superseded this change; check status");
+  return answer() ?? { kind: "proposal", command: { kind: "setAutoSplit", isOn }, answer, fault };
 }
 
 function obstacleTo(

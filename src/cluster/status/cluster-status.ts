@@ -31,6 +31,7 @@ export interface ClusterMember {
   readonly address: string;
   readonly state: MemberState;
   readonly standing: ClusterStatus["nodes"][number]["standing"];
+  readonly replaces?: NodeId | undefined;
   readonly load: NodeLoad | undefined;
 }
 
@@ -197,6 +198,7 @@ export function clusterStatus(
       address: member.address,
       state: member.state,
       standing: member.standing,
+      ...(member.replaces && { replaces: member.replaces }),
       lastSeenMs: statuses[index] !== undefined ? 0 : lastSeenMs(member.id, answered),
       load: member.load ?? null,
       status: statuses[index] ?? null,

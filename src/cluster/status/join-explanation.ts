@@ -10,10 +10,13 @@ import {
 import { counted } from "../../lib/counted.ts";
 import { neededMoves, type PlacementView } from "../../placement/plan.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
-import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
+import { type ClusterMetadata, currentSettings, groupsOf, replacedBy } from "../system/cluster-metadata.ts";
 
 /** Returns sentences. The metadata has admitted `node`, which counts as up although it is still starting. */
 export function explainJoin(metadata: ClusterMetadata, placement: PlacementView, node: NodeId): string {
+  const old = replacedBy(metadata.nodes, node);
+  if (old !== undefined)
+    return `${node} takes over the replicas of ${old}, and the two count as one node. To complete the change, run: flotilla replace ${old} ${node}`;
   const nodes = placement.nodes.map((one) => (one.id === node ? { ...one, health: "up" as const } : one));
   const down = nodes.filter(({ health, isLeaving }) => health !== "up" && !isLeaving).map(({ id }) => id);
   const choice = splitChoice(metadata, (id) => nodes.some((one) => one.id === id && one.health === "up"));
@@ -56,6 +59,8 @@ function splitSentences(metadata: ClusterMetadata, choice: SplitChoice, down: re
       return staysBecause(`it was created with --groups ${setting}`);
     case "pinned":
       return staysBecause("its only Raft group is pinned: clients use several shards atomically");
+    case "turnedOff":
+      return staysBecause("auto-split is off");
     case "enoughGroups":
       if (splitChoice(metadata, () => true).reason === "splitting") return waitsFor(down);
       return staysBecause(

@@ -14,6 +14,7 @@ function explanation({
   down = "",
   level = 4,
   replicas = 3,
+  autoSplit = true,
 }): string {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(`n${i + 1}`));
   const voters = ids.slice(0, 3);
@@ -30,6 +31,7 @@ function explanation({
   const member = { address: "", labels: {}, state: "member", successor: "" } as const;
   const metadata = {
     replicas,
+    autoSplit,
     featureLevel: featureLevel(level),
     settings: { shards: 8, replicas: 3, virtualNodes: 1, groups: isFixed ? groups : ("auto" as const) },
     nodes: Object.fromEntries(ids.map((id) => [id, member])),
@@ -48,6 +50,8 @@ test.each([
   ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { isPinned: true, nodes: 4 }],
   ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
+  ["only on request (auto-split is off)", { autoSplit: false }],
+  ["only on request (auto-split is off); the group is pinned", { autoSplit: false, isPinned: true }],
   ["in progress, to 8 groups for 4 nodes", { nodes: 4 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
   ["none is needed for 3 nodes", { groups: 2 }],

@@ -7,13 +7,22 @@ import { type ClusterMetadata, currentSettings, groupsOf } from "../system/clust
 
 /** Explains the cluster's number of Raft groups to operators; `undefined` before the bootstrap. */
 export function splittingStatus(
-  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "featureLevel" | "nodes" | "shards">,
+  metadata: Pick<
+    ClusterMetadata,
+    "settings" | "replicas" | "autoSplit" | "featureLevel" | "nodes" | "shards"
+  >,
   isUp: (node: NodeId) => boolean,
 ): SplittingStatus | undefined {
   const groups = groupsOf(metadata.shards).length;
   if (groups === 0) return undefined;
   const choice = splitChoice(metadata, isUp);
-  const facts = { groups, isPinned: metadata.shards.some(({ isPinned }) => isPinned), reason: choice.reason };
+  const { autoSplit = true } = metadata;
+  const facts = {
+    groups,
+    isPinned: metadata.shards.some(({ isPinned }) => isPinned),
+    autoSplit,
+    reason: choice.reason,
+  };
   const isSafe = isAtomicAcrossGroups(metadata.featureLevel.level);
   return {
     ...facts,
@@ -34,27 +43,30 @@ function consequence(groups: number, isSafe: boolean): string {
 const PINNED = "splits: none; the group is pinned, as clients use several shards atomically";
 
 function outlook(
-  { groups, isPinned }: Pick<SplittingStatus, "groups" | "isPinned">,
+  { groups, isPinned, autoSplit }: Pick<SplittingStatus, "groups" | "isPinned" | "autoSplit">,
   { down, nodes, reason, targetGroups }: SplitChoice,
   settings: ClusterMetadata["settings"],
   isSafe: boolean,
 ): string[] {
   if (reason === "groupPerShard" || groups === settings.shards)
     return ["splits: none; each shard has its own group"];
+  const off = `splits: only on request (auto-split is off)${isPinned ? "; the group is pinned" : ""}`;
   switch (reason) {
     case "fixed":
       return [
         `splits: only on request (created with --groups ${settings.groups})${isPinned ? "; the group is pinned" : ""}`,
       ];
     case "enoughGroups":
+      if (!autoSplit) return [off];
       if (isPinned) return [PINNED];
       return groups === 1
         ? [`splits: automatic and permanent, with more than ${counted(settings.replicas, "node")}`]
         : [`splits: automatic; none is needed for ${counted(nodes, "node")}`];
+    case "turnedOff":
     case "pinned": {
       const safer = isSafe ? saferReplicaCount(nodes, settings.replicas) : undefined;
       return [
-        PINNED,
+        autoSplit ? PINNED : off,
         ...(safer === undefined
           ? []
           : [

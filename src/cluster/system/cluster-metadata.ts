@@ -48,6 +48,8 @@ export interface NodeFact {
   readonly state: NodeState;
   /** The node that gets its replicas when it leaves; "": placement chooses. */
   readonly successor: NodeId | "";
+  /** The node in whose place it joined. See `replacedBy`. */
+  readonly replaces?: NodeId;
 }
 
 export interface RequestedSplit extends SplitRequest {
@@ -89,6 +91,8 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly settings: ClusterSettings;
   /** The number of voters that each group should have, once an operator has changed it. */
   readonly replicas?: number;
+  /** `false`: groups split only on request. Missing until an operator sets it. */
+  readonly autoSplit?: boolean;
   /** By node: the id of its data directory. */
   readonly incarnations: Readonly<Record<string, string>>;
   readonly nodes: Readonly<Record<string, NodeFact>>;
@@ -156,6 +160,8 @@ export type SystemCommand =
       readonly labels: Readonly<Record<string, string>>;
       /** The hash of the token with which the node joins. It is used up. */
       readonly token?: string;
+      /** Has no effect on a node that is a member already. */
+      readonly replaces?: NodeId;
     }
   | {
       readonly kind: "changeState";
@@ -168,6 +174,7 @@ export type SystemCommand =
   | { readonly kind: "systemVoters"; readonly voters: readonly NodeId[] }
   /** Sets the number of voters that each group should have. */
   | { readonly kind: "setReplicas"; readonly replicas: number }
+  | { readonly kind: "setAutoSplit"; readonly isOn: boolean }
   /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
   | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: RequestedSplit }
   /** Records the current members of groups, their pins, and the children of splits. Old reports are ignored. */
@@ -256,6 +263,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
       return faultOfLevel(metadata, command);
     case "changeUser":
       return faultOfUser(metadata.users, command.user, command.rules);
+    case "setAutoSplit":
     case "notePrograms":
     case "addToken":
     case "changeRequirement":
@@ -284,7 +292,7 @@ function faultOfBootstrap(
 
 function faultOfAdmission(
   { nodes, incarnations, tokens }: ClusterMetadata,
-  { node, incarnation, address, labels, token }: Extract<SystemCommand, { kind: "admit" }>,
+  { node, incarnation, address, labels, token, replaces }: Extract<SystemCommand, { kind: "admit" }>,
 ): string | undefined {
   const isUsed = incarnations[node] !== incarnation && !tokens.some(({ hash }) => hash === token);
   if (token !== undefined && isUsed) return "the token was used already; create another one";
@@ -306,8 +314,33 @@ function faultOfAdmission(
     if (Object.keys(nodes).length >= NAMES_MAX) {
       return `a cluster can use ${NAMES_MAX} node names, including those of removed nodes, and all are used`;
     }
+    const fault = replaces === undefined ? undefined : faultOfReplacing(nodes, replaces);
+    if (fault !== undefined) return fault;
   }
   return faultOfLabels(labels);
+}
+
+/** Why no new node can join in place of `old`. A node takes part in one replacement at a time. */
+function faultOfReplacing(nodes: ClusterMetadata["nodes"], old: NodeId): string | undefined {
+  if (!Object.hasOwn(nodes, old)) {
+    const members = Object.keys(nodes).filter((id) => nodes[id]!.state !== "removed");
+    return `there is no node ${old} to replace; the members are ${members.sort().join(", ")}`;
+  }
+  if (nodes[old]!.state === "removed") return `${old} is already removed; join without --replaces`;
+  return unfinishedReplacement(nodes, old) ?? unfinishedReplacement(nodes, replacedBy(nodes, old));
+}
+
+/** Says how to end the replacement of `old`, if a node other than `except` has begun one. */
+function unfinishedReplacement(
+  nodes: ClusterMetadata["nodes"],
+  old: NodeId | undefined,
+  except = "",
+): string | undefined {
+  const next = old && Object.keys(nodes).find((id) => id !== except && replacedBy(nodes, id) === old);
+  return (
+    next &&
+    `${next} has joined to replace ${old}; complete that with "flotilla replace ${old} ${next}", or cancel it with "flotilla remove ${next}"`
+  );
 }
 
 function faultOfLevel(
@@ -345,11 +378,13 @@ function faultOfState(
   if (known.state === state && known.successor === successor)
     return `${node} is already ${state === "member" ? "a member" : state}`;
   if (successor !== "" && nodes[successor] === undefined) {
-    return `there is no node ${successor} to replace ${node}: start it with --join first`;
+    return `there is no node ${successor} to replace ${node}: start it with --join and --replaces ${node} first`;
   }
   if (successor !== "" && (successor === node || nodes[successor]?.state !== "member")) {
     return `${successor} can't replace ${node}: the replacement must be another node that neither drains nor is removed`;
   }
+  const unfinished = successor === "" ? undefined : unfinishedReplacement(nodes, node, successor);
+  if (unfinished !== undefined) return unfinished;
   if (state === "member") return undefined;
   const hasOther = Object.keys(nodes).some((other) => other !== node && nodes[other]!.state === "member");
   return hasOther ? undefined : `${node} is the last member: no other node could take its data`;
@@ -376,6 +411,12 @@ function faultOfNames({ nodes }: ClusterMetadata, list: readonly NodeId[]): stri
     if (list.indexOf(node) !== at) return `${node} is listed twice`;
   }
   return undefined;
+}
+
+/** The member that `node` has joined to replace. The two count as one node until either is removed. */
+export function replacedBy(nodes: ClusterMetadata["nodes"], node: string): NodeId | undefined {
+  const old = nodes[node]?.replaces;
+  return old === undefined || [node, old].some((id) => nodes[id]!.state === "removed") ? undefined : old;
 }
 
 /** The settings that apply now: those of the cluster's creation, with the current number of replicas. */

@@ -58,6 +58,7 @@ type StoredCommand =
   | Command<"requestSplit">
   | Command<"systemVoters">
   | Command<"setReplicas">
+  | Command<"setAutoSplit">
   | Command<"raiseLevel">
   | Command<"notePrograms">
   | Command<"changeRequirement">
@@ -84,6 +85,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   abandonRestore: "restore",
   recordBackup: "backups",
   setReplicas: "replicaCount",
+  setAutoSplit: "replacements",
 };
 
 interface StoredChange {
@@ -156,6 +158,7 @@ export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): 
 function requirementOf(command: SystemCommand): FeatureLevel | undefined {
   if (command.kind === "raiseLevel") return command.to;
   if (command.kind === "bootstrap") return command.start?.featureLevel;
+  if (command.kind === "admit" && command.replaces !== undefined) return levelOf("replacements");
   const usesToken = command.kind === "admit" && command.token !== undefined;
   const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
   return feature === undefined ? undefined : levelOf(feature);
@@ -305,6 +308,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   clusterId: text,
   settings: clusterSettingsSchema,
   replicas: optional(whole(1, REPLICAS_MAX)),
+  autoSplit: optional(boolean),
   initialGroups: optional(whole(1, SHARDS_MAX)),
   incarnations: dictionary(node, text),
   nodes: dictionary(
@@ -314,6 +318,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
       labels: dictionary(text, text),
       state: oneOf("member", "draining", "removed"),
       successor: (value, path) => (value === "" ? "" : node(value, path)),
+      replaces: optional(node),
     }),
   ),
   shards: list(

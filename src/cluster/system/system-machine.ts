@@ -98,13 +98,14 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       };
     }
     case "admit": {
-      const { node, incarnation, address, labels, token } = command;
+      const { node, incarnation, address, labels, token, replaces } = command;
       const known = nodes[node];
       const isBound = incarnations[node] !== undefined;
       if (known !== undefined && isBound && known.address === address && sameLabels(known.labels, labels)) {
         return metadata;
       }
-      const fact = { ...(known ?? { state: "member" as const, successor: "" as const }), address, labels };
+      const joined = { state: "member", successor: "", ...(replaces && { replaces }) } as const;
+      const fact = { ...(known ?? joined), address, labels };
       return {
         ...metadata,
         nodes: { ...nodes, [node]: fact },
@@ -115,6 +116,11 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "changeState": {
       const { node, state, successor } = command;
       const after = { ...metadata, nodes: { ...nodes, [node]: { ...nodes[node]!, state, successor } } };
+      if (successor !== "") {
+        // The operator's choice overrides the one that the successor joined with, which may have been a mistake.
+        const { replaces: _, ...fact } = nodes[successor]!;
+        after.nodes[successor] = fact;
+      }
       return state === "member" ? after : withoutLearner(after, node, successor);
     }
     case "changeReplicas":
@@ -129,6 +135,10 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       return command.replicas === currentSettings(metadata).replicas
         ? metadata
         : { ...metadata, replicas: command.replicas };
+    case "setAutoSplit":
+      return command.isOn === (metadata.autoSplit ?? true)
+        ? metadata
+        : { ...metadata, autoSplit: command.isOn };
     case "reportMembers":
       return withShards(command.reports.reduce(withSplits, metadata), command.reports, reported);
     case "requestSplit":

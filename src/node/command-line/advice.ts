@@ -10,7 +10,7 @@ const DAMAGED =
   "what would be lost.";
 const OUTDATED =
   "The data directory is an old copy, or its disk has lost writes. Do not start this node with it again. Put back the current directory " +
-  "(the cluster may then ask for --supersede-start), or start a node with a new id and --join, then run: flotilla replace <this node> <new node>. To restore a backup, stop all nodes and " +
+  "(the cluster may then ask for --supersede-start), or start a node with a new id, --join and --replaces <this node>, then run: flotilla replace <this node> <new node>. To restore a backup, stop all nodes and " +
   "restore all their directories.";
 const FULL = "Free space on that disk and start the node again. All acknowledged data is there.";
 const FORBIDDEN =

@@ -228,9 +228,23 @@ describe("a restart", () => {
     expect(restarted(last, "--id", "n1", "--host", "0.0.0.0")).toMatchObject({ port: 7001 });
   });
 
+  test("remembers the node to replace, unless --join is given again", () => {
+    const last = { ...LAST, replaces: nodeId("n3") };
+    expect(restarted(last, "--data", "/d").replaces).toBe(last.replaces);
+    expect(restarted(last, "--data", "/d", "--join", "a:1").replaces).toBeUndefined();
+  });
+
   test("what another node has left in the directory does not count", () => {
     expect(restarted({}, "--id", "n2", "--data", "/d")).toMatchObject({ id: "n2", port: 7001, labels: {} });
   });
+});
+
+test("--replaces names another node, needs --join, and works in a config file", () => {
+  expect(configOf("--config", file('id = "n4"\njoin = "a:1"\nreplaces = "n3"\n')).replaces).toBe(
+    nodeId("n3"),
+  );
+  expect(complaint("--id", "n4", "--replaces", "n3")).toContain("--replaces needs --join");
+  expect(complaint("--id", "n3", "--join", "a:1", "--replaces", "n3")).toContain("cannot replace itself");
 });
 
 describe("a config file", () => {

@@ -79,6 +79,8 @@ Examples:
       the second node of a new cluster of three
   ${name} --id n4 --port 7004 --join 127.0.0.1:7001
       a fourth node, which joins the running cluster
+  ${name} --id n4 --port 7004 --join 127.0.0.1:7001 --replaces n3
+      a node that takes the place of n3
   ${name} --data ./data/n4
       the same node again: its directory says the rest
   ${name} --config node.toml --log-level debug
@@ -124,6 +126,13 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   if (seeds !== undefined && members.length > 0) {
     throw new Stop("--join and --peers exclude each other: --peers creates a cluster, --join joins one");
   }
+  const replaces = settings.get("replaces");
+  if (replaces !== undefined && seeds === undefined) {
+    throw new Stop(`${settings.nameOf("replaces")} needs --join with the address of a member`);
+  }
+  if (replaces === id) {
+    throw new Stop(`${id} cannot replace itself: give the new node a new --id and an empty data directory`);
+  }
   if (settings.get("reportStandalone") === true && settings.get("redirect") === "moved") {
     throw new Stop(
       "--report-standalone and --redirect moved exclude each other: only cluster clients follow MOVED",
@@ -139,6 +148,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: settings.get("joinTokenFile") }),
+    replaces: seeds === undefined ? known?.replaces : replaces,
     supersedeStart: settings.get("supersedeStart"),
     shards: settings.get("shards"),
     replicas: settings.get("replicas"),

@@ -1,75 +1,17 @@
 /** An operator changes the number of replicas of a running cluster. */
 import { expect, spyOn, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
-import { nodeId, shardId } from "../../../protocol/ids.ts";
-import { Client } from "../../../src/client/cluster-client.ts";
-import { groupsOf } from "../../../src/cluster/system/cluster-metadata.ts";
-import { seededRandom } from "../../../src/lib/prng.ts";
+import { shardId } from "../../../protocol/ids.ts";
+import type { Client } from "../../../src/client/cluster-client.ts";
 import { Repair } from "../../../src/quorum/repair.ts";
-import { memberAt } from "../../../src/settings/config.ts";
 import { keyOfEachShard } from "../../support/keys.ts";
 import { testSeed } from "../../support/seed.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
-import { SimulatedMachine } from "../world/machine.ts";
-import { MemoryNetwork } from "../world/network.ts";
-import { SimulatedProcess } from "../world/process.ts";
+import { fiveMachines, SHARDS } from "./five-machines.ts";
 
 const SEED = testSeed("replica-count");
-const SHARDS = 4;
 const KEYS = keyOfEachShard(SHARDS, "key");
 const TEST_MS = 60_000;
 
-/** Five machines, of which `founders` create a cluster with three replicas. The first `old` ones run a version of feature level 3. */
-async function start(founders: number, groups: number | "auto", old = 0) {
-  const clock = new VirtualClock();
-  const random = seededRandom(SEED);
-  const network = new MemoryNetwork(clock, random);
-  const all = ["n1", "n2", "n3", "n4", "n5"].map((name) => memberAt(nodeId(name), name, 7001));
-  const common = { network, random, shards: SHARDS, groups, replicas: 3, sizes: {}, trace: () => {} };
-  const machines = all.map(
-    (member, at) =>
-      new SimulatedMachine({ ...common, member, members: all.slice(0, founders), joins: at >= founders }),
-  );
-  for (const machine of machines.slice(0, old))
-    machine.program = { version: featureLevel(3).since, featureLevel: 3 };
-  for (const machine of machines.slice(0, founders)) machine.boot();
-  const until = (condition: () => unknown) => clock.until(() => Boolean(condition()), 60_000);
-  const pass = (durationMs: number): Promise<void> => {
-    const endMs = clock.nowMs() + durationMs;
-    return until(() => clock.nowMs() >= endMs);
-  };
-  const settle = async <T>(work: Promise<T>): Promise<T> => {
-    let isSettled = false;
-    void Promise.allSettled([work]).then(() => {
-      isSettled = true;
-    });
-    await until(() => isSettled);
-    return work;
-  };
-  await pass(2000);
-  const process = new SimulatedProcess(clock, (error) => void machines[0]!.failures.push(String(error)));
-  const env = { clock: process, transport: network.attach("client", process), random };
-  const client = await settle(Client.open({ addresses: all.map(({ address }) => address) }, env));
-  const groupsNow = () =>
-    groupsOf(machines.findLast(({ components }) => components)!.components!.membership.metadata.shards);
-  /** Waits until each group has this many voters, and no other running node stores it. */
-  const untilReplicas = (count: number) =>
-    until(() =>
-      groupsNow().every(({ current: { voters, outgoing, learners }, shards }) => {
-        const holders = machines.filter(({ components }) =>
-          components?.host.replicaOf(shardId(shards.first)),
-        );
-        const isExact = holders.every(({ name }) => voters.includes(nodeId(name)));
-        return voters.length === count && outgoing.length + learners.length === 0 && isExact;
-      }),
-    );
-  const leaderless = async () => {
-    await settle(client.createKeyspace("leaderless", { mode: "quorum" }));
-    return settle(client.keyspace("leaderless"));
-  };
-  const sleep = (ms: number) => new Promise<void>((resolve) => void process.timer(ms, resolve));
-  return { machines, client, until, pass, settle, sleep, groupsNow, untilReplicas, leaderless };
-}
+const start = fiveMachines.bind(null, SEED);
 
 test.each([1, 2])(
   "3 to 5 to 3 replicas of %d groups: no write is lost, also while two of five nodes are down",

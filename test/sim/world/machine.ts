@@ -5,7 +5,7 @@
 
 import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
-import type { GroupId, ShardId } from "../../../protocol/ids.ts";
+import type { GroupId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import {
   ASK_TOPOLOGY,
   type ClientRequest,
@@ -123,6 +123,8 @@ export class SimulatedMachine implements ReplySink {
   readonly failures: string[] = [];
   /** The version and feature level of the next process. */
   program: Program = THIS_PROGRAM;
+  /** The member in whose place the node joins. */
+  replaces: NodeId | undefined;
 
   /** Whether the machine exists. A machine that joins is installed later. */
   #isInstalled: boolean;
@@ -229,6 +231,7 @@ export class SimulatedMachine implements ReplySink {
       members: joins ? [] : members,
       ...(joins ? { seeds: members.filter(({ id }) => id !== member.id).map(({ address }) => address) } : {}),
       ...(joins ? {} : { shards, groups, replicas }),
+      replaces: this.replaces,
       logLevel: "error",
       historyMs: this.#options.historyMs ?? 0,
       timings: { leaseDriftPercent, lostAfterMs },

@@ -302,6 +302,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     labels: fc.constant({}),
     forwarded: fc.boolean(),
     program: fc.record({ version: fc.string({ maxLength: 20 }), featureLevel: fc.nat() }),
+    replaces: optional(node),
   }),
   fc.record({ kind: fc.constant("rebalance" as const), dryRun: fc.boolean(), forwarded: fc.boolean() }),
   fc.record({
@@ -357,6 +358,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     dryRun: fc.boolean(),
     forwarded: fc.boolean(),
   }),
+  fc.record({ kind: fc.constant("setAutoSplit" as const), isOn: fc.boolean(), forwarded: fc.boolean() }),
   fc.record({
     kind: fc.constant("splitGroup" as const),
     at: shard,

@@ -1,0 +1,99 @@
+/** An operator replaces, adds and removes nodes as the manual says, and the cluster keeps its one group. */
+import { expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { AUDIT_FILE } from "../../src/cluster/access/audit-log.ts";
+import { cli } from "../support/cli.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+
+const WAIT_MS = 30_000;
+const POLL_MS = 250;
+
+function operatorOf(cluster: TestCluster) {
+  const run = (...args: string[]) => cli([cluster.node("n1").address], ...args);
+  const shows = (command: string, text: string) =>
+    eventually(
+      `${command} shows "${text}"`,
+      WAIT_MS,
+      async () => (await run(command)).output.includes(text),
+      POLL_MS,
+    );
+  return { run, shows };
+}
+
+test("a node joins in place of another one, and is told that it lacks the secret", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flotilla-secret-"));
+  const secret = ["--cluster-secret-file", join(directory, "secret")];
+  writeFileSync(secret[1]!, "s".repeat(32));
+  await withCluster({ shards: "default", flags: secret }, async (cluster) => {
+    const { run, shows } = operatorOf(cluster);
+    await run("put", "k", "v");
+    await expect(cluster.joiner("n9", "--replaces", "n7").start()).rejects.toThrow(
+      "there is no node n7 to replace",
+    );
+
+    const n4 = cluster.joiner("n4", "--replaces", "n3");
+    await n4.start();
+    await shows("status", "n4: replaces n3; to complete that, run: flotilla replace n3 n4");
+    await shows("doctor", "n4: replaces n3, which is still a member");
+    await shows("doctor", "n4: has neither the cluster's secret");
+    expect(n4.lines.join("\n")).toMatch(
+      /n4 has neither .* users cannot be created.*the two count as one node/s,
+    );
+    await expect(cluster.joiner("n5", "--replaces", "n3").start()).rejects.toThrow(
+      "n4 has joined to replace n3",
+    );
+
+    const replaced = await run("replace", "n3", "n4", "--wait");
+    expect(replaced).toMatchObject({ code: 0, output: "removed n3; its shards have moved to n4\n" });
+    expect(replaced.errors).toContain("the address of n3");
+    expect(replaced.errors).not.toContain("warning");
+
+    await n4.kill();
+    await shows("doctor", "join a new node with --replaces n4");
+    await cluster.withFlags("n4", ...secret).start();
+    await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
+    await shows("status", "groups: 1,");
+    expect((await run("get", "k")).output).toBe('"v"\n');
+  }).finally(() => rmSync(directory, { recursive: true }));
+}, 120_000);
+
+test("a cluster grows to five nodes and shrinks again with one group", async () => {
+  await withCluster({ shards: "default" }, async (cluster) => {
+    const { run, shows } = operatorOf(cluster);
+    expect(await run("auto-split")).toMatchObject({ code: 0, output: "auto-split is on\n" });
+    expect(await run("auto-split", "never")).toMatchObject({ code: 2 });
+    expect(JSON.parse((await run("auto-split", "off", "--json")).output)).toEqual({
+      autoSplit: false,
+      changed: true,
+    });
+    await shows("status", "splits: only on request (auto-split is off)");
+    for (const id of ["n4", "n5"]) await cluster.joiner(id).start();
+    expect(cluster.node("n5").lines.join("\n")).toContain("will not split, because auto-split is off");
+    expect(cluster.node("n5").lines.join("\n")).not.toContain("secret");
+    await shows("status", "to use all 5 nodes");
+    expect(await run("auto-split", "on")).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining("will split now"),
+    });
+
+    await run("replicas", "5");
+    expect((await run("remove", "n5", "--wait")).errors).toContain("flotilla replicas 4");
+    expect((await run("remove", "n4", "--wait")).errors).toContain("flotilla replicas 3");
+    await shows("doctor", "To stay at 3 nodes, run: flotilla replicas 3. Otherwise, add 2 nodes");
+    await run("replicas", "3");
+    expect(await run("auto-split", "on")).toMatchObject({
+      code: 0,
+      output: "auto-split is on\n",
+      errors: "",
+    });
+    await shows("doctor", "ok: 0 problems");
+    await shows("status", "groups: 1,");
+    const audits = cluster.nodes
+      .map(({ dataDirectory }) => join(dataDirectory, AUDIT_FILE))
+      .filter(existsSync);
+    expect(audits.map((path) => readFileSync(path, "utf8")).join("")).toMatch(/"setAutoSplit".*"isOn":false/);
+  });
+}, 120_000);
