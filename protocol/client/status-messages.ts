@@ -251,6 +251,13 @@ const nodeStatus = {
   isRestoring: optional(boolean),
   /** Present while an unfinished `import --follow` keeps the node from deleting expired keys. */
   holdsExpiredKeys: optional(boolean),
+  /** Present while such an import has marks in a group that the node leads. `idleMs`: the time since it last wrote one. */
+  import: optional(
+    record<{ readonly isReadOnly: boolean; readonly idleMs: number }>({
+      isReadOnly: boolean,
+      idleMs: number,
+    }),
+  ),
   /** Missing before 0.3.0. */
   readiness: optional(record<Readiness>(readiness)),
   peers: list(record<PeerStatus>(peerStatus)),

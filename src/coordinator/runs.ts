@@ -78,7 +78,7 @@ const scratch = new ByteWriter();
 export class Runs {
   readonly list: Run[] = [];
   readonly #deps: CoordinatorDependencies;
-  readonly #machine: Pick<KeyValueMachine, "gate">;
+  readonly #machine: Pick<KeyValueMachine, "data" | "gate">;
   readonly #keys: FetchedKeys;
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
@@ -186,7 +186,7 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
-    transaction.isReadOnlyCopy = this.#machine.data.isReadOnlyCopy;
+    transaction.isReadOnlyCopy = this.#machine.data.importKind === "readOnly";
     if (roomBytes > 0) transaction.roomBytes = roomBytes;
     else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;

@@ -15,6 +15,7 @@ import {
   lowerReplicaCount,
   saferReplicaCount,
 } from "./growth.ts";
+import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
 import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
@@ -236,14 +237,7 @@ function* checkSpares({
 
 function* checkGroups(status: ClusterStatus): Iterable<Finding> {
   if (isRestoring(status)) yield finding("critical", null, RESTORING_CAUSE, RESTORING_REMEDY);
-  if (status.nodes.some((node) => node.status?.holdsExpiredKeys)) {
-    yield finding(
-      "warning",
-      null,
-      "an import with --follow is running or was interrupted, so expired keys are not deleted",
-      "If it is not running, run it again, or end it and keep the keys with: flotilla import redis://<host> --detach",
-    );
-  }
+  yield* checkImport(status);
   if (status.splitting?.reason !== "pinned") return;
   yield finding(
     "note",

@@ -221,8 +221,7 @@ export async function buildComponents(
   const keyspaceMeter = new KeyspaceMeter({
     clock: env.clock,
     keyspaces,
-    led: () =>
-      host.replicas.flatMap(({ isLeader, group }) => (isLeader && replicas.machineOf(group)?.data) || []),
+    led: () => replicas.ledData,
     shards: () => membership.replicaSets.length,
   });
   const placement = createPlacement({

@@ -4,6 +4,7 @@ import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
 import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
+import { importStatus } from "../cluster/status/import-status.ts";
 import { nodeStatus } from "../cluster/status/node-status.ts";
 import { splittingStatus } from "../cluster/status/splitting-status.ts";
 import { currentSettings, replacedBy } from "../cluster/system/cluster-metadata.ts";
@@ -24,12 +25,14 @@ export function readNodeStatus(
     logStore,
     membership,
     readiness,
+    replicas,
     restores,
   }: Pick<
     Components,
     | "coordinator"
     | "diskLoad"
     | "keyspaceMeter"
+    | "replicas"
     | "restores"
     | "engine"
     | "host"
@@ -66,6 +69,7 @@ export function readNodeStatus(
     access: () => services.accessStatus,
     readiness: readiness.check(),
     isRestoring: restores.isRestoring,
+    import: importStatus(replicas.ledData, clock.wallMs()),
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     diskLoad: diskLoad.status(clock.nowMs()),
     keyspaces: keyspaceMeter.status(),

@@ -1,6 +1,7 @@
 /** IMPORTMARK, with which `import --follow` stores its position, on real nodes in this process. */
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
+import { type CopyState, encodeMark } from "../../src/backup/import/follow/marks.ts";
 import { connect } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
@@ -93,6 +94,25 @@ test("with read-only marks, only the steps of the import write, and a refused st
   expect(replies.slice(-3)).toEqual(["*3\r\n+OK\r\n:2\r\n:1", expect.stringMatching(/^-READONLY/), ":2"]);
   for (const key of keys) await block(key, await markOf(key), "");
   expect(await client.call("MSET", A2, "v", B, "v")).toBe("+OK");
+});
+
+test("status and doctor show an import, and warn once it has stopped saving", async () => {
+  const shown = async (command: string) => await cli([`127.0.0.1:${node.port}`], command);
+  const save = async (key: string, savedMs: number) =>
+    block(
+      key,
+      (await markOf(key)).split(" ")[0]!,
+      `read-only:1 ${encodeMark({ state: { savedMs } as CopyState, applied: [] })}`,
+    );
+  for (const key of keyPerShard(4)) await save(key, Date.now() - 600_000);
+  const stopped = /no progress for 10.*other writes are refused.*--detach/s;
+  expect((await shown("status")).output).toMatch(stopped);
+  expect((await shown("doctor")).output).toMatch(/warning[^\n]*\n[^\n]*no progress for 10/);
+  await save(A2, Date.now());
+  for (const command of ["status", "doctor"])
+    expect((await shown(command)).output).toContain("--follow is running");
+  for (const key of keyPerShard(4)) await block(key, "read-only:1", "");
+  expect((await shown("status")).output).not.toContain("--follow");
 });
 
 test("a user who may not flush cannot set or delete a mark", async () => {

@@ -22,6 +22,7 @@ import {
   NONE,
   percent,
 } from "../../health/figures.ts";
+import { checkImport } from "../../health/imports.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
 import {
@@ -52,6 +53,7 @@ export function statusReply(status: ClusterStatus): Reply {
         [
           summary(status, look),
           ...(isRestoring(status) ? [`${RESTORING_CAUSE}. ${RESTORING_REMEDY}`] : []),
+          ...Array.from(checkImport(status), ({ cause, remedy }) => `${cause}. ${remedy}`),
           ...redundancyText(status, look),
           ...(status.splitting?.explanation ?? []),
           ...coordinatorText(status),

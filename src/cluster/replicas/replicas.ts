@@ -13,6 +13,7 @@ import { type LogFloor, NO_FLOOR } from "../../raft/types.ts";
 import { emptyMeta, type GroupMeta, readMeta, shardsInMeta } from "../../shard/group-meta.ts";
 import type { ScanSnapshots } from "../../shard/read/scan-snapshots.ts";
 import type { Replica } from "../../shard/replica.ts";
+import type { GroupData } from "../../shard/state/group-data.ts";
 import type { KeyValueMachine } from "../../shard/state/key-value-machine.ts";
 import { firstVoters } from "../membership/membership.ts";
 import {
@@ -89,6 +90,13 @@ export class Replicas {
   /** To be called when a client wants to know what happens to keys. */
   watchKeys(): void {
     this.#factory.expiring.start();
+  }
+
+  /** The data of the groups that this node leads. */
+  get ledData(): readonly GroupData[] {
+    return this.#deps.host.replicas.flatMap(
+      ({ isLeader, group }) => (isLeader && this.machineOf(group)?.data) || [],
+    );
   }
 
   /** The state machine of this node's replica of a group. */

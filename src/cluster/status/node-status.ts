@@ -42,6 +42,7 @@ export interface StatusSources {
   readonly access: () => AccessStatus;
   readonly readiness: Readiness;
   readonly isRestoring: boolean;
+  readonly import?: NodeStatus["import"];
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
   readonly keyspaces?: NodeStatus["keyspaces"];
@@ -71,6 +72,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     readOnly: host.readOnlyReason !== undefined,
     ...(sources.isRestoring && { isRestoring: true }),
     ...(host.replicas.some((replica) => replica.holdsExpiredKeys) && { holdsExpiredKeys: true }),
+    ...(sources.import && { import: sources.import }),
     readiness: sources.readiness,
     peers: sources.peers(),
     shards: onePerShard(sources.shards ?? host.replicas.map((replica) => replica.status())),

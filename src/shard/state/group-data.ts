@@ -1,5 +1,5 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { READ_ONLY_VERSION } from "../../../protocol/import-marks.ts";
+import { type ImportKind, importKindOf } from "../../../protocol/import-marks.ts";
 import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
@@ -57,8 +57,8 @@ export class GroupData {
   readonly #buffer: ApplyBuffer;
   /** By engine key: the values that the current log entry has edited. */
   readonly #edited = new Map<string, EditedEntry>();
-  /** The result of `isReadOnlyCopy`, until a mark may have changed. */
-  #isReadOnlyCopy: boolean | undefined;
+  /** The result of `importKind`, until a mark may have changed. */
+  #importKind: ImportKind | undefined;
   /** The revision of the last applied write; 0: the group has applied no record of feature level 3. */
   revision = 0;
   /** The latest deadline that any key or field was ever given; 0: none. */
@@ -98,10 +98,10 @@ export class GroupData {
     return this.#buffer.keptPages;
   }
 
-  /** Whether only an import may write. It marks all shards alike, so the first one decides. */
-  get isReadOnlyCopy(): boolean {
-    this.#isReadOnlyCopy ??= importMarkOf(this, this.#shards.first).startsWith(READ_ONLY_VERSION);
-    return this.#isReadOnlyCopy;
+  /** Whether an import has marked the group, and whether only it may write. It marks all shards alike, so the first one decides. */
+  get importKind(): ImportKind {
+    this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
+    return this.#importKind;
   }
 
   /** A snapshot has replaced the data, or the node has opened it. */
@@ -109,7 +109,7 @@ export class GroupData {
     // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
     this.writeBack();
     this.counters.restore(counters);
-    this.#isReadOnlyCopy = undefined;
+    this.#importKind = undefined;
   }
 
   watched(shard: ShardId): WatchedKeys {
@@ -337,7 +337,7 @@ export class GroupData {
   apply(mutation: Mutation): void {
     if (!hasShard(this.#shards, mutation.shard))
       broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);
-    if (mutation.keyspace === MARK_KEYSPACE) this.#isReadOnlyCopy = undefined;
+    if (mutation.keyspace === MARK_KEYSPACE) this.#importKind = undefined;
     switch (mutation.kind) {
       case "put": {
         const { value, deadline, isCollection } = mutation;
@@ -393,7 +393,7 @@ export class GroupData {
       return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     };
     this.counters.emptied(isDeleted);
-    this.#isReadOnlyCopy = undefined;
+    this.#importKind = undefined;
     const forgotten = this.#forget(isDeleted);
     if (forgotten.length > 0) this.writeBack();
     for (const section of forgotten.length > 0 ? Object.values(SECTIONS) : [SECTIONS.values]) {
