@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { findBackup } from "../../src/backup/format/backups.ts";
+import { stagingName } from "../../src/backup/import/staging-key.ts";
 import { findKeyChanges, type KeyChanges } from "../../src/backup/prefix/key-changes.ts";
 import {
   type PrefixOptions,
@@ -196,8 +197,17 @@ test.each([
       expect(await restored(store, live.client, { prefix: utf8("in:"), untilMs })).toMatchObject({
         create: keys.length - replace,
         replace,
+        differences: {
+          count: keys.filter((key) => key in before && !Bun.deepEquals(before[key], state[key])).length,
+        },
         written: keys.length,
       });
+      const again = await restored(store, live.client, {
+        prefix: utf8("in:"),
+        untilMs,
+        confirm: () => false,
+      });
+      expect(again).toMatchObject({ replace: keys.length, differences: { count: 0, sample: [] } });
       const after = await stateOf(live.client, "");
       expect(after).toEqual({ ...before, ...state });
       before = after;
@@ -248,11 +258,136 @@ test("each listed time undoes its change", async () => {
   }
   await untilCurrent(store);
   const deletions = (await changesOf(store, "many:", false)).filter(({ event }) => event === "del");
-  expect(new Set(deletions.map(({ timeMs }) => Math.floor(timeMs / 1000))).size).toBe(deletions.length);
+  for (const [at, { timeMs }] of deletions.slice(1).entries())
+    expect(timeMs - deletions[at]!.lastMs).toBeGreaterThanOrEqual(2000);
   expect(deletions.reduce((sum, { count }) => sum + count, 0)).toBe(100);
   expect(
     await restored(store, client, { prefix: utf8("many:"), untilMs: deletions[0]!.beforeMs }),
   ).toMatchObject({ create: 100 });
+});
+
+test("one delete --prefix is one row, whose time brings back all keys; a plain backup says that it has no rows", async () => {
+  using store = new TestStore();
+  using plain = new TestStore();
+  await using node = await startNode(8, 4);
+  const { client, addresses } = node;
+  await client.putMany(Array.from({ length: 3000 }, (_, n) => [`customer:${n}`, "x"]));
+  await takeBackup(client, plain);
+  await using _following = followBackup(addresses, store);
+  await untilCurrent(store);
+  await moment();
+  await cli(addresses, "delete", "--prefix", "customer:1", "--yes");
+  await untilCurrent(store);
+  const rows = await changesOf(store, "customer:", false);
+  expect(rows).toMatchObject([{ event: "del", count: 1111 }]);
+  const options = { untilMs: rows[0]!.beforeMs, isOnlyMissing: true };
+  expect(await restored(store, client, options)).toMatchObject({ written: 1111, kept: 1889 });
+  const { output } = await cli(addresses, "backup", plain.location, "--verify", "--prefix", "customer:");
+  expect(output).toContain("this backup records no changes");
+});
+
+/** A command for each way in which the importer writes. The large collections take several chunks. */
+function creations(prefix: string): CommandArgument[][] {
+  const sized = (size: string, count: number): CommandArgument[][] => {
+    const numbers = Array.from({ length: count }, (_, n) => n);
+    return [
+      ["RPUSH", `${prefix}list:${size}`, ...numbers],
+      ["SADD", `${prefix}set:${size}`, ...numbers],
+      ["HSET", `${prefix}hash:${size}`, ...numbers.flatMap((n) => [n, n])],
+      ["ZADD", `${prefix}zset:${size}`, ...numbers.flatMap((n) => [n, n])],
+    ];
+  };
+  return [
+    ...Array.from({ length: 30 }, (_, n) => ["SET", `${prefix}string:${n}`, "old", "PXAT", LATER_MS]),
+    ["XADD", `${prefix}stream`, "1-1", "f", "v"],
+    ...sized("small", 3),
+    ...sized("large", 6000),
+  ];
+}
+
+test.each([1, 4])(
+  "with %d groups, --only-missing leaves live keys alone, also those created after the preview",
+  async (groups) => {
+    using store = new TestStore();
+    await using node = await startNode(4, groups);
+    const { client } = node;
+    for (const command of ["deleted:", "changed:", "created:"].flatMap(creations))
+      await client.command(command);
+    const deleted = await stateOf(client, "deleted:");
+    await takeBackup(client, store);
+    await client.command(["FLUSHDB"]);
+    const overwrite = async (prefix: string): Promise<void> => {
+      for (const [at, [, key]] of creations(prefix).entries())
+        await client.command([at % 2 === 0 ? "SET" : "RPUSH", key!, "new"]);
+    };
+    await overwrite("changed:");
+    let live = {};
+    const confirm = async (): Promise<boolean> => {
+      await overwrite("created:");
+      live = await stateOf(client, "");
+      return true;
+    };
+    const count = Object.keys(deleted).length;
+    expect(await restored(store, client, { isOnlyMissing: true, confirm })).toMatchObject({
+      create: 2 * count,
+      replace: 0,
+      kept: 2 * count,
+      written: count,
+    });
+    expect(await stateOf(client, "")).toEqual({ ...live, ...deleted });
+  },
+);
+
+test("--only-missing keeps a key that is created while a large collection of that name is written", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  for (let n = 0; n < 18; n++)
+    await client.command(["RPUSH", "list", ...Array<string>(1000).fill("x".repeat(1000))]);
+  await takeBackup(client, store);
+  await client.command(["FLUSHDB"]);
+  const restoring = restored(store, client, { isOnlyMissing: true });
+  await eventually("the first chunk is written", 60_000, () => client.exists(stagingName(utf8("list"))), 1);
+  expect(await client.command<number>(["RPUSH", "list", "new"])).toBe(1);
+  expect(await restoring).toMatchObject({ create: 1, kept: 1, written: 0 });
+  expect(await stateOf(client, "")).toEqual({ list: ["list", -1, ["new"]] });
+});
+
+test("the question counts and shows the keys that differ", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  for (const command of creations("")) await client.command(command);
+  // This hash is read in pages.
+  for (let n = 0; n < 6; n++) await client.command(["HSET", "paged", n, "x".repeat(1_000_000)]);
+  await takeBackup(client, store);
+  const run = (...args: string[]) => cli(node.addresses, "restore", store.location, "--prefix", "", ...args);
+  const differing = async () => JSON.parse((await run("--dry-run", "--json")).output);
+  await client.put("only live", "1");
+  expect((await run()).errors).toContain("no existing key differs");
+  expect(await run("--only-missing", "--yes")).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("no key is missing"),
+  });
+  const changes: CommandArgument[][] = [
+    ["PERSIST", "string:1"],
+    ["SET", "string:2", "new", "KEEPTTL"],
+    ["LMOVE", "list:large", "list:large", "LEFT", "RIGHT"],
+    ["HPEXPIREAT", "paged", LATER_MS, "FIELDS", 1, 5],
+    ["ZINCRBY", "zset:small", 0.5, 1],
+    ["XGROUP", "CREATE", "stream", "g", 0],
+    ["HSET", "hash:small", 0, 1, 1, 0],
+  ];
+  for (const [at, change] of changes.entries()) {
+    await client.command(change);
+    if (at === 1) expect((await differing()).differentKeys.sort()).toEqual(["string:1", "string:2"]);
+  }
+  await client.delete("string:3");
+  expect((await run()).errors).toMatch(
+    /1 key to create, 39 to replace\n7 existing keys differ .*\n( +".*"\n){5} +and 2 more\n.*--only-missing/,
+  );
+  await client.setUser("default", ["-scan", "-scanprefix", "-scanrange"]);
+  expect(await differing()).toMatchObject({ replace: 39, different: 39, differentKeys: [], skipped: 0 });
 });
 
 test("fields keep their deadlines, and those that have expired since are left out", async () => {
@@ -325,9 +460,24 @@ test("databases, dropped keyspaces and leaderless keyspaces return one at a time
     expect(changes).toMatchObject([{ event: "drop" }]);
     const options = { keyspace: name, prefix: utf8("in"), untilMs: changes[0]!.beforeMs };
     expect(await restored(store, client, { ...options, confirm: () => false })).toMatchObject({ create: 1 });
+    const onlyMissing = () =>
+      restored(store, client, { ...options, isOnlyMissing: true, confirm: () => false });
+    const expectOnlyMissing = (counts: object) =>
+      "mode" in kinds[name as keyof typeof kinds]
+        ? expect(onlyMissing()).rejects.toMatchObject({
+            message: expect.stringMatching(/needs conditional writes, which the leaderless keyspace/),
+            outcome: "notDone",
+          })
+        : expect(onlyMissing()).resolves.toMatchObject(counts);
+    await expectOnlyMissing({ create: 1 });
     expect(await settings()).toEqual(original.slice(0, at));
     expect(await restored(store, client, options)).toMatchObject({ create: 1, written: 1 });
-    expect(await restored(store, client, options)).toMatchObject({ replace: 1, written: 1 });
+    expect(await restored(store, client, options)).toMatchObject({
+      replace: 1,
+      differences: { count: 0 },
+      written: 1,
+    });
+    await expectOnlyMissing({ create: 0, kept: 1 });
     const keyspace = await client.keyspace(name);
     expect(await keyspace.exists("out")).toBe(false);
     if (name !== "counter") expect(await keyspace.expiresAt("in")).toBe(LATER_MS);
@@ -364,7 +514,7 @@ test("the command line takes binary and empty prefixes, and refuses options that
   await takeBackup(client, store);
   await client.command(["FLUSHDB"]);
   const run = (...args: string[]) => cli(node.addresses, "restore", store.location, ...args);
-  for (const args of [["--dry-run"], ["--escaped"], ["--prefix", "a", "--skip-users"]])
+  for (const args of [["--dry-run"], ["--only-missing"], ["--escaped"], ["--prefix", "a", "--skip-users"]])
     expect(await run(...args)).toMatchObject({ code: 2 });
   expect(await cli(node.addresses, "backup", store.location, "--prefix", "a")).toMatchObject({ code: 2 });
   expect(await run("--prefix", "\\xff", "--yes")).toMatchObject({

@@ -110,7 +110,8 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   await untilCurrent(store.child("archive"));
   const listed = await run(LIST.command);
   expect(listed).not.toContain("password");
-  // The keys, and the numbers of rows, vary.
+  expect(listed.match(/ del .*/g)).toEqual([expect.stringContaining(`and ${KEYS - 1} more`)]);
+  // The keys vary.
   expect(isShown(listed, LIST.output.replace(/del .*/, "del ..."), true), listed).toBe(true);
   const until = /^ +\S+ +(\S+) +del /m.exec(listed)![1]!;
   const withTime = (text: string): string => text.replace(/\d{4}-\S+Z/, until);
@@ -119,7 +120,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   const restored = await run(withTime(RESTORE.command));
   expect(isShown(restored, `...\n${withTime(RESTORE.output)}`, false), restored).toBe(true);
   expect(await client.command<string[]>(["MGET", "customer:1", "customer:7", "other"])).toEqual([
-    "name 1",
+    "written since",
     "changed",
     "new",
   ]);
@@ -128,7 +129,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   // The application's user has neither RESTORE nor the keys of others.
   await client.command(["DEL", "shop:cart", "other"]);
   const asShop = (prefix: string): string =>
-    `flotilla restore archive --user shop --until ${until} --prefix ${prefix}`;
+    `flotilla restore archive --user shop --only-missing --until ${until} --prefix ${prefix}`;
   expect(await run(asShop("other"), 1)).toContain('skipped key "other"');
   await run(asShop("shop:"));
   expect([await client.command(["HGET", "shop:cart", "a"]), await client.exists("other")]).toEqual([

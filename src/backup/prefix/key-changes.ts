@@ -6,6 +6,7 @@ import { startsWith } from "../../lib/bytes.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { writesUntil } from "../restore/moment.ts";
 import { beginReading, type Verified } from "../verify-all.ts";
+import { joinBursts } from "./bursts.ts";
 
 export interface KeyFilter {
   readonly keyspace: string;
@@ -21,6 +22,7 @@ export interface KeyChanges {
   /** The key and the time of the first one. A flush or a drop has no key. */
   readonly key: Uint8Array | undefined;
   readonly timeMs: number;
+  readonly lastMs: number;
   /** A restore to this time has none of them. */
   readonly beforeMs: number;
   readonly count: number;
@@ -43,6 +45,7 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
   if (named.some(({ mode }) => mode === "quorum"))
     job.warn(`the keyspace ${name} is leaderless, so its writes are not archived`);
   const byEvent = new Map<string, EventRows>();
+  const hasBursts = (event: string): boolean => !isExact && event === "del";
   const checkpoint = checkpoints(job);
   const onBytes = beginReading(job, backup, `searching ${backup.manifest.id}`);
   onBytes(backup.bytes - (backup.archive?.bytes ?? 0));
@@ -54,8 +57,11 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
         const { key, event } = mutation;
         if (!startsWith(key, prefix) || (isExact && key.length > prefix.length)) continue;
         if (!byEvent.has(event))
-          byEvent.set(event, new EventRows(isExact ? ROWS_MAX : PREFIX_EXACT_ROWS_MAX));
-        byEvent.get(event)!.add({ event, key, timeMs, beforeMs: timeMs - 1, count: 1 });
+          byEvent.set(
+            event,
+            new EventRows(isExact ? ROWS_MAX : hasBursts(event) ? 0 : PREFIX_EXACT_ROWS_MAX),
+          );
+        byEvent.get(event)!.add({ event, key, timeMs, lastMs: timeMs, beforeMs: timeMs - 1, count: 1 });
       }
     }
     await checkpoint();
@@ -68,10 +74,18 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
   ]
     .filter(({ timeMs }) => backup.fromMs <= timeMs && timeMs <= backup.untilMs)
     // A restore leaves out a flush or a drop at exactly its time.
-    .map(({ kind, timeMs }) => ({ event: kind, key: undefined, timeMs, beforeMs: timeMs, count: 1 }));
-  return [...[...byEvent.values()].flatMap((rows) => rows.all()), ...deletions].sort(
-    (a, b) => a.timeMs - b.timeMs,
+    .map(({ kind, timeMs }) => ({
+      event: kind,
+      key: undefined,
+      timeMs,
+      lastMs: timeMs,
+      beforeMs: timeMs,
+      count: 1,
+    }));
+  const changes = [...byEvent].flatMap(([event, rows]) =>
+    hasBursts(event) ? joinBursts(rows.all()) : rows.all(),
   );
+  return [...changes, ...deletions].sort((a, b) => a.timeMs - b.timeMs);
 }
 
 /** The changes with one event. Each event has its own period, so that frequent writes do not blur the time of a rare deletion. */
@@ -103,10 +117,11 @@ class EventRows {
   #merge(changes: KeyChanges): void {
     const period = Math.floor(changes.timeMs / this.#periodMs);
     const row = this.#rows.get(period);
-    if (row !== undefined && row.timeMs <= changes.timeMs) row.count += changes.count;
-    else {
-      const count = changes.count + (row?.count ?? 0);
-      this.#rows.set(period, { ...changes, key: new Uint8Array(changes.key!), count });
-    }
+    const count = changes.count + (row?.count ?? 0);
+    const lastMs = Math.max(changes.lastMs, row?.lastMs ?? 0);
+    if (row !== undefined && row.timeMs <= changes.timeMs) {
+      row.count = count;
+      row.lastMs = lastMs;
+    } else this.#rows.set(period, { ...changes, key: new Uint8Array(changes.key!), count, lastMs });
   }
 }

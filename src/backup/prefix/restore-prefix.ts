@@ -16,8 +16,10 @@ import { type Job, JobError } from "../job.ts";
 import type { Refusals } from "../refusals.ts";
 import { catalogUntil, endOfChanges } from "../restore/moment.ts";
 import { withoutEffect } from "../restore/restore.ts";
+import { retrying } from "../retries.ts";
 import type { BackupStore } from "../store/store.ts";
 import { findVerified, type Verified } from "../verify-all.ts";
+import { type Differences, findDifferences, NO_DIFFERENCES } from "./differences.ts";
 import { ReplayedKeys } from "./replayed-keys.ts";
 import { leaderlessItems, replayedItems } from "./saved-items.ts";
 import { ScratchFile, withScratchAdvice } from "./scratch-file.ts";
@@ -27,6 +29,8 @@ export interface PrefixOptions {
   readonly prefix: Uint8Array;
   /** As in `RestoreOptions`. */
   readonly untilMs: number | undefined;
+  /** Leaves existing keys alone. Each write is conditional, so that includes a key that is created during the restore. */
+  readonly isOnlyMissing?: boolean;
   /** Whether to write the keys. It is called only if there are any. */
   confirm(preview: Preview): boolean | Promise<boolean>;
 }
@@ -35,9 +39,12 @@ export interface Preview {
   /** The id of the backup, and the time of the keys. */
   readonly backup: string;
   readonly untilMs: number;
-  /** The keys that the cluster lacks, and those that it has. */
+  /** The keys that the cluster lacks. Those that it has are either all replaced or all kept. */
   readonly create: number;
   readonly replace: number;
+  readonly kept: number;
+  /** Among the keys to replace. */
+  readonly differences: Differences;
   /** The keys that are left out because their deadline has passed. */
   readonly expired: number;
   readonly refusals: Refusals;
@@ -66,14 +73,15 @@ export async function restorePrefix(
   const total = preview.create + preview.replace;
   if (total === 0 || !(await options.confirm(preview))) return { ...preview, written: undefined };
   const tally = new ImportTally(job);
-  job.progress.begin("restoring", "keys", total + preview.expired);
+  job.progress.begin("restoring", "keys", total + preview.kept + preview.expired);
   await run(false, tally).catch((cause: unknown) => {
     job.warn(
       `at least ${counted(tally.written, "key")} of ${total} had been restored when the command stopped`,
     );
     throw withScratchAdvice(cause);
   });
-  return { ...preview, expired: tally.expired, refusals: tally.refusals, written: tally.written };
+  const { existing: kept, expired, refusals, written } = tally;
+  return { ...preview, kept, expired, refusals, written };
 }
 
 /** Everything that comes before the first write. */
@@ -81,13 +89,20 @@ async function prepare(
   source: BackupStore,
   client: Client,
   job: Job,
-  { keyspace: name, prefix, untilMs: wantedMs }: PrefixOptions,
+  { keyspace: name, prefix, untilMs: wantedMs, isOnlyMissing = false }: PrefixOptions,
   file: ScratchFile,
 ): Promise<{ readonly preview: Preview; readonly run: Import }> {
   const verified = await findVerified(job, source, wantedMs, async () => {});
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
   const saved = savedKeyspace(verified, name, endMs);
+  const live = (await retrying(job, () => client.listKeyspaces())).find((other) => other.name === name);
+  if (isOnlyMissing && (live ?? saved)?.mode === "quorum") {
+    throw new JobError(
+      "BAD_INPUT",
+      `--only-missing needs conditional writes, which the leaderless keyspace ${name} does not have, so it could overwrite a key that a client writes meanwhile. Without the option, the command shows which keys differ, and replaces them`,
+    );
+  }
   const others = [
     DEFAULT_KEYSPACE,
     ...catalogUntil(verified, endMs).keyspaces.live.map((other) => other.name),
@@ -110,14 +125,23 @@ async function prepare(
   }
   const run: Import = (isDryRun, tally) => {
     // A dry run that replaces nothing counts the existing keys.
-    const settings = { keyspace: DEFAULT_KEYSPACE, replaces: !isDryRun, isDryRun, isWithinLimits: true };
+    const replaces = !isDryRun && !isOnlyMissing;
+    const settings = { keyspace: DEFAULT_KEYSPACE, replaces, isDryRun, isWithinLimits: true };
     return importItems(job, client, batchesOf(job, saved, keys), settings, tally);
   };
   const tally = new ImportTally(job);
   job.progress.begin("comparing", "keys");
   await run(true, tally);
-  const { written: create, existing: replace, expired, refusals } = tally;
-  return { preview: { backup: backup.manifest.id, untilMs, create, replace, expired, refusals }, run };
+  const { written: create, existing, expired, refusals } = tally;
+  const [replace, kept] = isOnlyMissing ? [0, existing] : [existing, 0];
+  let differences = NO_DIFFERENCES;
+  if (replace > 0) {
+    job.progress.begin("reading existing keys", "keys");
+    const reading = { job, client: await client.keyspace(name), keyspace: name, settings: live, prefix };
+    differences = await findDifferences(reading, keys(), replace, file.createMap());
+  }
+  const counts = { create, replace, kept, differences, expired };
+  return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run };
 }
 
 /** `undefined`: the default keyspace. */

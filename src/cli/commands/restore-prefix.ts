@@ -5,7 +5,9 @@ import { formatTime } from "../../backup/format/backups.ts";
 import { type PrefixResult, type Preview, restorePrefix } from "../../backup/prefix/restore-prefix.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { type JobAction, type Options, UsageError } from "../command.ts";
+import { quoteWithin } from "../layout.ts";
 import { quote } from "../quoting.ts";
 import { textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
@@ -14,39 +16,44 @@ import { withLimitWarnings } from "./size-limits.ts";
 
 const MEMORY_BYTES_MAX = 300 * 1024 * 1024;
 const STAR = 0x2a;
+const KEY_COLUMNS = 60;
 
 export function planPrefixRestore(
   location: string,
   prefix: Uint8Array,
   untilMs: number | undefined,
-  { dryRun, yes, skipUsers }: Options,
+  { dryRun, yes, skipUsers, onlyMissing }: Options,
 ): JobAction {
   if (skipUsers !== undefined)
     throw new UsageError("--prefix restores no users, so it takes no --skip-users");
   const isDryRun = dryRun !== undefined;
+  const isOnlyMissing = onlyMissing !== undefined;
   return {
     job: async (job) => {
       job.env.guardMemory?.(MEMORY_BYTES_MAX);
       const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
       const subject = (preview: Preview): string =>
         `prefix ${quote(prefix)} in keyspace ${keyspace} as of ${formatTime(preview.untilMs)}`;
+      const plan = (preview: Preview): string[] => [
+        `${subject(preview)}: ${counted(preview.create, "key")} to create, ${isOnlyMissing ? `${preview.kept} to leave alone` : `${preview.replace} to replace`}`,
+        ...differenceLines(preview),
+      ];
       const confirm = (preview: Preview): boolean | Promise<boolean> => {
         if (isDryRun) return false;
-        job.warn(`${subject(preview)}: ${plannedWrites(preview)}`);
+        for (const line of plan(preview)) job.warn(line);
         return yes !== undefined || (job.ask !== undefined && isConfirmed(job.ask, "Continue?"));
       };
       const store = openStore(location, job.variables, job);
       const client = await job.connect();
       const result = await withLimitWarnings(job, client, () =>
-        restorePrefix(store, client, job, { keyspace, prefix, untilMs, confirm }),
+        restorePrefix(store, client, job, { keyspace, prefix, untilMs, isOnlyMissing, confirm }),
       );
-      const { backup, create, replace, expired, written, refusals } = result;
+      const { backup, create, replace, kept, differences, expired, written, refusals } = result;
       const hasKeys = create + replace > 0;
       let outcome = job.ask === undefined ? "nothing was changed: that takes --yes" : "nothing was changed";
       if (written !== undefined) outcome = `restored ${counted(written, "key")}`;
-      else if (!hasKeys)
-        outcome = `${subject(result)}: ${refusals.count > 0 ? "no key can be restored, for the reasons above" : "no keys to restore"}`;
-      else if (isDryRun) outcome = `${subject(result)}: ${plannedWrites(result)}`;
+      else if (!hasKeys) outcome = `${subject(result)}: ${reasonForNoKeys(result)}`;
+      else if (isDryRun) outcome = plan(result).join("\n");
       const ok = hasKeys && (isDryRun || written !== undefined) && refusals.count === 0;
       return textReply(ok, [outcome, ...notesOn(result, prefix)].join("\n"), {
         backup,
@@ -55,6 +62,9 @@ export function planPrefixRestore(
         dryRun: isDryRun,
         create,
         replace,
+        different: differences.count,
+        differentKeys: differences.sample.map(bytesAsJson),
+        kept,
         written: written ?? 0,
         expired,
         skipped: refusals.count,
@@ -64,8 +74,21 @@ export function planPrefixRestore(
   };
 }
 
-function plannedWrites({ create, replace }: Preview): string {
-  return `${counted(create, "key")} to create, ${replace} to replace`;
+function differenceLines({ replace, differences: { count, sample } }: Preview): string[] {
+  if (replace === 0) return [];
+  if (count === 0) return ["no existing key differs from the backup"];
+  const keys = sample.map((key) => `  ${quoteWithin(key, KEY_COLUMNS)}`);
+  return [
+    `${counted(count, "existing key differs", "existing keys differ")} from the backup, and would lose later changes${keys.length > 0 ? ":" : ""}`,
+    ...keys,
+    ...(keys.length > 0 && count > keys.length ? [`  and ${count - keys.length} more`] : []),
+    "to restore only the deleted keys, use --only-missing",
+  ];
+}
+
+function reasonForNoKeys({ kept, refusals }: Preview): string {
+  if (refusals.count > 0) return "no key can be restored, for the reasons above";
+  return kept > 0 ? `no key is missing; the cluster has all ${kept}` : "no keys to restore";
 }
 
 function notesOn({ create, replace, expired, refusals }: PrefixResult, prefix: Uint8Array): string[] {

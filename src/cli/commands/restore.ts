@@ -20,6 +20,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
     { flags: "--until <time>", summary: "restore this moment; needs a backup with --follow" },
     { flags: "--prefix <prefix>", summary: "put only these keys back, into a cluster in use" },
     ESCAPED,
+    { flags: "--only-missing", summary: "--prefix: leave existing keys alone; undoes a deletion" },
     { flags: "--dry-run", summary: "--prefix: count the keys, and write nothing" },
     { flags: "--skip-users", summary: "do not restore users" },
     { flags: "--yes", summary: "do not ask for confirmation" },
@@ -37,7 +38,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
   examples: [
     "restore /var/backups/flotilla",
     "restore s3://backups/prod --until 2026-03-01T14:30:00Z",
-    "restore archive --prefix user: --until 2026-03-01T14:30:00Z",
+    "restore archive --prefix user: --only-missing --until 2026-03-01T14:30:00Z",
   ],
   takesKeys: false,
   plan: ([source], options) =>
@@ -51,6 +52,7 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
   const prefix = keyOption(options.prefix, options);
   if (prefix !== undefined) return planPrefixRestore(fromUtf8(source), prefix, untilMs, options);
   if (options.dryRun !== undefined) throw new UsageError("--dry-run needs --prefix");
+  if (options.onlyMissing !== undefined) throw new UsageError("--only-missing needs --prefix");
   const skipsUsers = options.skipUsers !== undefined;
   return {
     job: async (context) => {
@@ -68,7 +70,11 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
   };
 }
 
-function planAbandon(source: Uint8Array | undefined, { until, prefix, dryRun }: Options): JobAction {
+function planAbandon(
+  source: Uint8Array | undefined,
+  { until, prefix, dryRun, onlyMissing }: Options,
+): JobAction {
+  if (onlyMissing !== undefined) throw new UsageError("--abandon takes no --only-missing");
   if (prefix !== undefined || dryRun !== undefined)
     throw new UsageError("--abandon takes neither --prefix nor --dry-run");
   if (source !== undefined || until !== undefined)

@@ -40,7 +40,10 @@ export function verifyReply(verdicts: readonly Verdict[], search?: Search): Repl
   const advice = ok || latest === undefined ? [] : [adviceAfterDamage(latest)];
   const lines = verdicts.flatMap((verdict) => {
     const changes = search?.changes.get(verdict);
-    return [...linesOf(verdict), ...(changes === undefined ? [] : changeLines(search!.filter, changes))];
+    return [
+      ...linesOf(verdict),
+      ...(changes === undefined ? [] : changeLines(verdict.intact!.backup, search!.filter, changes)),
+    ];
   });
   return textReply(ok, [...lines, ...advice].map(escapeControls).join("\n"), {
     ok,
@@ -51,9 +54,20 @@ export function verifyReply(verdicts: readonly Verdict[], search?: Search): Repl
   });
 }
 
-function changeLines({ keyspace, prefix, isExact }: KeyFilter, changes: readonly KeyChanges[]): string[] {
+function changeLines(
+  backup: Backup,
+  { keyspace, prefix, isExact }: KeyFilter,
+  changes: readonly KeyChanges[],
+): string[] {
   const subject = `changes of ${isExact ? "key" : "prefix"} ${quote(prefix)} in keyspace ${keyspace}`;
-  if (changes.length === 0) return [`  no ${subject}`];
+  if (changes.length === 0) {
+    return isFollowed(backup)
+      ? [`  no ${subject}`]
+      : [
+          "  this backup records no changes, because it was taken without --follow;",
+          "  restore --prefix brings back its keys as they were at that time",
+        ];
+  }
   const table = plainTable(["changed at", "to undo, use --until", "change"], {});
   for (const { event, key, timeMs, beforeMs, count } of changes) {
     const what = key === undefined ? `${event} of the keyspace` : `${event} ${quoteWithin(key, KEY_COLUMNS)}`;
