@@ -29,7 +29,9 @@ if (shell === undefined) {
       node: optionsOf(nodeCommand("node")),
       bench: optionsOf(benchCommand()),
       engine: engineCommand("engine").commands.flatMap(optionsOf),
-      repl: optionsOf(addConnectionOptions(newCommand("repl", "", ""))),
+      repl: optionsOf(
+        addConnectionOptions(newCommand("repl", "", "")).option("--redis", "behave as redis-cli does"),
+      ),
     }),
   );
 }

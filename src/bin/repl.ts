@@ -18,18 +18,19 @@ async function main(): Promise<number> {
   );
   const settings = addConnectionOptions(command)
     .option("--json", "print replies as JSON, one a line")
+    .option("--redis", "read lines and print replies as redis-cli does")
     .helpOption("-h, --help", "print this help")
     .configureOutput({ outputError: (text, write) => write(withoutUrlPassword(text)) })
     .exitOverride()
     .parse()
-    .opts<ConnectionSettings & { readonly json?: boolean }>();
+    .opts<ConnectionSettings & { readonly json?: boolean; readonly redis?: boolean }>();
   checkNpmFlags(process.env);
   const options = await clientOptions(
     settings,
     withEnvFiles(process.env),
     process.stdin.isTTY === true ? askSecret : undefined,
   );
-  return runRepl(options, settings.json === true, settings.keyspace);
+  return runRepl(options, settings.json === true, settings.keyspace, undefined, settings.redis);
 }
 
 try {

@@ -40,8 +40,14 @@ export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
   {
     ...PLAIN,
     name: ":set",
-    arguments: [{ syntax: "<hints|nohints>", summary: "default: hints", choices: ["hints", "nohints"] }],
-    summary: "show or hide the hints behind the cursor",
+    arguments: [
+      {
+        syntax: "<setting>",
+        summary: "default: hints and noredis",
+        choices: ["hints", "nohints", "redis", "noredis"],
+      },
+    ],
+    summary: "hints or nohints: show or hide hints; redis or noredis: behave as redis-cli does, or not",
   },
   {
     ...PLAIN,
@@ -103,6 +109,6 @@ export function promptHelp(extension?: PromptExtension): string {
     ...others.map(({ heading, commands }) => `${heading}: ${commands.map(({ name }) => name).join(", ")}`),
     "",
     'Quote keys and values that have spaces or escapes: put "a key" "\\x00\\xff"',
-    "Redis commands work as in redis-cli. help <command> describes any command.",
+    "help <command> describes any command, also of Redis. See also help :set.",
   ].join("\n");
 }

@@ -20,7 +20,7 @@ function session(tables = false, ask?: (question: string) => Promise<string>) {
     look: { tables, colors: false },
     connect: () => Client.open({ addresses: cluster.addresses, requestTimeoutMs: 500 }, world),
     nowMs: () => world.clock.nowMs(),
-    print: (text) => void said.push(text),
+    print: (text) => void said.push(String(text)),
     printError: (text) => void said.push(text),
     ask,
   });

@@ -27,10 +27,17 @@ import {
 } from "./prompt-commands.ts";
 import { completeLine } from "./prompt-completion.ts";
 import { type ConnectionParts, PromptConnection } from "./prompt-connection.ts";
-import { betterError, type RedisLine, readLine } from "./prompt-line.ts";
+import { betterError, type PromptLine, type RedisLine, readLine } from "./prompt-line.ts";
 import { splitLine } from "./quoting.ts";
 import { isRedisCommand, nameOf } from "./redis/command-names.ts";
 import { isDeclined } from "./redis/redis-command.ts";
+import {
+  differsInRedis,
+  errorReplyOf,
+  MODE_HINT,
+  readRedisLine,
+  redisCliOutput,
+} from "./redis/redis-mode.ts";
 import { redisReply } from "./redis/redis-reply.ts";
 import { type Reply, shownText } from "./reply.ts";
 
@@ -41,9 +48,11 @@ export interface ReplParts extends Pick<ConnectionParts, "address" | "connect"> 
   /** The initial keyspace. */
   readonly keyspace?: string | undefined;
   readonly extension?: PromptExtension | undefined;
+  /** Begin in the Redis mode. */
+  readonly isRedisMode?: boolean;
   nowMs(): number;
-  /** `text` without a final newline. */
-  print(text: string): void;
+  /** `text` without a final newline. Only the Redis mode prints bytes, and not to a terminal. */
+  print(text: string | Uint8Array): void;
   printError(text: string): void;
   /** Asks the user; `undefined` without a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
@@ -58,6 +67,8 @@ const CLEAR_SCREEN = "\x1b[2J\x1b[H";
 const WATCH_HINT = "(this guards the next MULTI; to print changes, run flotilla watch in a shell)";
 /** As in redis-cli, these never reach a node, so they also work in a transaction. */
 const ALWAYS_LOCAL = ["exit", "help", "clear", ":set"];
+/** The commands that redis-cli does not send either. */
+const LOCAL_IN_REDIS_MODE = [...ALWAYS_LOCAL, "connect"];
 
 export class Repl {
   showsHints = true;
@@ -76,7 +87,7 @@ export class Repl {
   constructor(parts: ReplParts) {
     this.#parts = parts;
     this.#extras = parts.extension?.commands ?? [];
-    const onMessage = (message: BytesReply): void => this.#printReply(redisReply(message));
+    const onMessage = (message: BytesReply): void => this.#printRedis(message, []);
     const onInterrupted = (reason: string): void => {
       this.#hasMissedMessages = true;
       this.#report(new FlotillaError("BAD_REQUEST", `no more messages will arrive: ${reason}`, "notDone"));
@@ -86,16 +97,27 @@ export class Repl {
       { address: parts.address, connect: parts.connect, onMessage, onInterrupted },
       parts.keyspace,
     );
+    this.#connection.session.usesResp2 = parts.isRedisMode === true;
   }
 
   get prompt(): string {
-    return `${this.#connection.label}> `;
+    return `${this.#isRedisMode ? "redis " : ""}${this.#connection.label}> `;
+  }
+
+  get #isRedisMode(): boolean {
+    return this.#connection.session.usesResp2;
+  }
+
+  /** The only commands of the prompt that keep their meaning now; `undefined`: all do. */
+  get #localNames(): readonly string[] | undefined {
+    if (this.#connection.session.isInTransaction) return ALWAYS_LOCAL;
+    return this.#isRedisMode ? LOCAL_IN_REDIS_MODE : undefined;
   }
 
   /** The commands for hints and completion, without those whose names now stand for Redis commands. */
   get commands(): readonly CommandSyntax[] {
-    if (this.#connection.session.isInTransaction)
-      return PROMPT_COMMANDS.filter(({ name }) => ALWAYS_LOCAL.includes(name));
+    const localNames = this.#localNames;
+    if (localNames !== undefined) return PROMPT_COMMANDS.filter(({ name }) => localNames.includes(name));
     const shadowed: readonly CommandSyntax[] = JOB_COMMANDS.filter(({ name }) => isRedisCommand(name));
     return [...ALL_COMMANDS.filter((command) => !shadowed.includes(command)), ...this.#extras];
   }
@@ -122,12 +144,12 @@ export class Repl {
     const extra = this.#extras.find(({ name }) => name === first.toLowerCase());
     const own = findCommand(first, PROMPT_COMMANDS)?.name ?? "";
     const isInTransaction = session.isInTransaction && !ALWAYS_LOCAL.includes(own);
-    if (!isInTransaction) {
+    if (this.#localNames?.includes(own) !== false) {
       if (extra !== undefined) return this.#runExtra(extra, args);
       if (own === "exit") return "exit";
       if (own === "use") return this.#use(args);
       if (own === "connect") return this.#connectTo(args);
-      if (own === ":set") return this.#setHints(args);
+      if (own === ":set") return this.#set(args);
       if (own === "timing") return this.#setTiming(args);
       if (own === "clear") return this.#parts.look.tables ? this.#print(CLEAR_SCREEN) : "done";
     }
@@ -137,7 +159,11 @@ export class Repl {
       const topic = findCommand(args[0]!, [...PROMPT_COMMANDS, ...this.#extras]);
       if (topic !== undefined) return this.#print(`Usage: ${usageOf(topic)}\n\n${topic.summary}`);
     }
-    const read = readLine(first === "?" ? line.replace("?", "help") : line, isInTransaction);
+    const read = this.#read(
+      first === "?" ? line.replace("?", "help") : line,
+      own === "help",
+      isInTransaction,
+    );
     if (read.kind === "text") return this.#print(read.text);
     if (read.kind === "redis") return this.#perform((signal) => this.#runRedis(read, signal));
     if (read.kind === "action") return this.#perform((signal) => this.#answer(read.action, signal));
@@ -184,6 +210,19 @@ export class Repl {
     session.disconnect();
     this.#stopListening?.();
     return true;
+  }
+
+  #read(line: string, isHelp: boolean, isInTransaction: boolean): PromptLine {
+    if (this.#isRedisMode && !isHelp) return readRedisLine(line);
+    if (this.#isRedisMode) {
+      const topic = line.trim().split(/\s+/).slice(1);
+      return readLine(isRedisCommand(topic[0]!) ? `help redis ${topic.join(" ")}` : line, false);
+    }
+    const read = readLine(line, isInTransaction);
+    // The hint comes first, because the command may ask a question.
+    if (this.showsHints && this.#parts.ask !== undefined && differsInRedis(line, read))
+      this.#complain(MODE_HINT);
+    return read;
   }
 
   async #use(args: readonly string[]): Promise<LineResult> {
@@ -265,24 +304,39 @@ export class Repl {
       return "done";
     }
     const name = nameOf(args);
+    let result: LineResult = "done";
     for (let run = 0; run < times && !signal.aborted; run++) {
       const wasListening = this.#connection.session.isListening;
       const reply = await this.#connection.redis(args).catch((error: Error) => {
+        if (this.#printsAsRedisCli) return errorReplyOf(error, name);
         const better = betterError(line, error.message);
         throw better === undefined ? error : new UsageError(better);
       });
       // INFO does not refuse an unknown section.
       if (name === "info" && reply === "" && ownError !== undefined) throw new UsageError(ownError);
-      if (reply !== undefined) this.#show(redisReply(reply, name), signal);
+      if (reply !== undefined && !signal.aborted) this.#printRedis(reply, args);
+      if (reply instanceof Error) result = "failed";
       if (name === "exec" && Array.isArray(reply) && reply.some((item) => item instanceof Error))
         return "failed";
       if (this.#parts.ask === undefined) continue;
-      if (name === "watch") this.#complain(WATCH_HINT);
-      if (name === "exec" && reply === null) this.#complain("(a watched key has changed, so no command ran)");
       if (this.#connection.session.isListening && !wasListening)
         this.#complain("(waiting for messages; Ctrl-C stops)");
+      if (this.#isRedisMode) continue;
+      if (name === "watch") this.#complain(WATCH_HINT);
+      if (name === "exec" && reply === null) this.#complain("(a watched key has changed, so no command ran)");
     }
-    return "done";
+    return result;
+  }
+
+  get #printsAsRedisCli(): boolean {
+    return this.#isRedisMode && this.#parts.asJson !== true;
+  }
+
+  #printRedis(reply: BytesReply, args: readonly Uint8Array[]): void {
+    if (this.#printsAsRedisCli) {
+      const output = redisCliOutput(reply, args, this.#parts.look.tables);
+      if (output !== undefined) this.#parts.print(output);
+    } else this.#printReply(redisReply(reply, nameOf(args)));
   }
 
   #show(reply: Reply, signal: AbortSignal): void {
@@ -313,10 +367,12 @@ export class Repl {
     this.#parts.printError(wrapped(text, this.#parts.look.columns));
   }
 
-  #setHints(args: readonly string[]): LineResult {
+  #set(args: readonly string[]): LineResult {
     const choice = args.join(" ").toLowerCase();
-    if (choice !== "hints" && choice !== "nohints") return this.#wrong(":set takes hints or nohints.");
-    this.showsHints = choice === "hints";
+    if (choice === "hints" || choice === "nohints") this.showsHints = choice === "hints";
+    else if (choice === "redis" || choice === "noredis")
+      this.#connection.session.usesResp2 = choice === "redis";
+    else return this.#wrong(":set takes hints, nohints, redis or noredis.");
     return "done";
   }
 

@@ -18,13 +18,15 @@ export async function runRepl(
   asJson: boolean,
   keyspace?: string,
   extension?: PromptExtension,
+  isRedisMode = false,
 ): Promise<number> {
   const isTerminal = process.stdin.isTTY === true;
   let prompt: TerminalPrompt | undefined;
   // As in redis-cli, a slow reader stops the prompt. Messages then wait in the node, which limits them.
-  const printTo = (stream: NodeJS.WriteStream & { fd: number }) => (text: string) => {
+  const printTo = (stream: NodeJS.WriteStream & { fd: number }) => (text: string | Uint8Array) => {
+    const line = typeof text === "string" ? `${text}\n` : Buffer.concat([text, Buffer.from("\n")]);
     const write = (): void => {
-      if (!writeBlocking(stream.fd, `${text}\n`) && stream === process.stdout) repl.stopListening();
+      if (!writeBlocking(stream.fd, line) && stream === process.stdout) repl.stopListening();
     };
     if (prompt === undefined) write();
     else prompt.aboveInput(write);
@@ -35,6 +37,7 @@ export async function runRepl(
     asJson,
     keyspace,
     extension,
+    isRedisMode,
     connect: (login, address) => {
       const target = address === undefined ? options : { ...options, addresses: [address] };
       if (login === undefined) return logIn(connect, target);

@@ -39,7 +39,7 @@ function prompt(answers: string[] = []) {
     look: { tables: true, colors: false, columns: 80, rows: 24 },
     connect: () => cluster().connect(),
     nowMs: () => 0,
-    print: (text) => void lines.push(text),
+    print: (text) => void lines.push(String(text)),
     printError: (text) => void lines.push(text),
     ask: async () => answers.shift() ?? "",
   });

@@ -126,12 +126,10 @@ describe("commands", () => {
       const flags = options.flatMap((option) => flagsIn(option.flags));
       expect(flagsIn(helpOf(name)), name).toEqual(expect.arrayContaining(flags));
     }
-    const bench = Bun.spawnSync([
-      process.execPath,
-      join(ROOT, "src/bin/bench.ts"),
-      "--help",
-    ]).stdout.toString();
-    const known = [helpOf(), bench, ...COMMANDS.map(({ name }) => helpOf(name))].flatMap(flagsIn);
+    const programs = ["bench", "repl"].map((name) =>
+      Bun.spawnSync([process.execPath, join(ROOT, `src/bin/${name}.ts`), "--help"]).stdout.toString(),
+    );
+    const known = [helpOf(), ...programs, ...COMMANDS.map(({ name }) => helpOf(name))].flatMap(flagsIn);
     expect(flagsIn(textOf("docs/commands.md")).filter((flag) => !known.includes(flag))).toEqual([]);
   });
 

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { FakeCluster } from "../../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../../test/support/client/fake-world.ts";
 import { Client } from "../../client/cluster-client.ts";
+import { MODE_HINT } from "../redis/redis-mode.ts";
 import { Repl } from "../repl.ts";
 
 /** A prompt on a cluster with the keys a, b, user:1 and user:2. `answer`: to every question; `undefined`: there is no terminal. */
@@ -47,7 +48,7 @@ test("several keys are deleted after a question, or without a terminal", async (
   expect(await careful("scan --keys-only")).toEqual([ALL.join("\n")]);
   expect(await careful("delete a b c --yes")).toEqual(["deleted 2 of 3 keys"]);
   const sure = await session("y");
-  expect(await sure("del a b")).toEqual(["Delete 2 keys? (y/N) ", "deleted 2 of 2 keys"]);
+  expect(await sure("del a b")).toEqual([MODE_HINT, "Delete 2 keys? (y/N) ", "deleted 2 of 2 keys"]);
   const script = await session();
   expect(await script("delete a b")).toEqual(["deleted 2 of 2 keys"]);
 });

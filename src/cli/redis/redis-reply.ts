@@ -23,7 +23,7 @@ export function redisReply(reply: BytesReply, command = ""): Reply {
   return {
     ok: reply !== null,
     isValue: true,
-    text: (look) => replyText(reply, look, RETURNS_SCORES.test(command)),
+    text: (look) => replyText(reply, look, returnsScores(command)),
     json: () => ({ result: replyAsJson(reply) }),
     raw: () => rawBytes(reply),
   };
@@ -40,10 +40,8 @@ export function replyText(
     columns === undefined || rows === undefined
       ? quote(bytes)
       : quoteWithin(bytes, columns * Math.max(1, rows - 3));
-  const itemText = (item: Scalar): string =>
-    item instanceof Uint8Array ? bytesText(item) : scalarText(item, hasScores);
   const lines: string[] = [];
-  for (const line of linesOf(reply, itemText)) {
+  for (const line of replyLines(reply, bytesText, hasScores)) {
     if (tables && lines.length === linesMax) {
       const whole = sizeOf(reply) === 0 ? "" : ` of a reply with ${counted(sizeOf(reply), "item")}`;
       lines.push(`(only the first ${linesMax} lines${whole}; ${SEE_ALL})`);
@@ -53,6 +51,18 @@ export function replyText(
   }
   return lines.join("\n");
 }
+
+export function replyLines(
+  reply: BytesReply,
+  bytesText: (bytes: Uint8Array) => string,
+  hasScores: boolean,
+): Iterable<string> {
+  return linesOf(reply, (item) =>
+    item instanceof Uint8Array ? bytesText(item) : scalarText(item, hasScores),
+  );
+}
+
+export const returnsScores = (command: string): boolean => RETURNS_SCORES.test(command);
 
 function* linesOf(reply: BytesReply, itemText: (item: Scalar) => string): Generator<string> {
   if (typeof reply === "string") yield* reply.trimEnd().split(/\r?\n/).map(escapeControls);

@@ -18,7 +18,7 @@ afterAll(async () => {
 
 function prompt(parts: Partial<ReplParts> = {}, address = addressOf(nodes[0]!)) {
   const said: string[] = [];
-  const print = (text: string): void => void said.push(text);
+  const print = (text: string | Uint8Array): void => void said.push(Buffer.from(text).toString());
   const base = { address: "", look: { tables: false, colors: false }, nowMs: () => 0 };
   const repl = new Repl({
     ...base,
@@ -277,6 +277,25 @@ test("a transaction follows a redirect, and works again after its node has stopp
   expect(await repl.run("exec")).toBe("failed");
   expect(await say(`incr ${keys[0]} 0`)).toEndWith("(integer) 2");
   expect(await say(`watch ${keys[0]}`, "multi", `incr ${keys[0]}`, "exec")).toEndWith("1) (integer) 3");
+});
+
+test("the Redis mode logs in, subscribes, and keeps RESP2 after its node has stopped", async () => {
+  const cluster = await startMemoryNodes(3);
+  nodes.push(...cluster);
+  const { repl, say } = prompt({ isRedisMode: true }, cluster.map(addressOf).join());
+  expect(await say("hset h a 1", "subscribe c", "ping")).toBe("1\nsubscribe\nc\n1\npong\n");
+  expect([repl.prompt, repl.cancel()]).toEqual(["redis (subscribed)> ", true]);
+  const port = Number(/laddr=[\d.]+:(\d+)/.exec(await say("client info"))![1]);
+  const stopped = nodes.findIndex((node) => node.port === port);
+  await nodes.splice(stopped, 1)[0]!.node.stop();
+  await eventually("a reply", 30_000, async () => (await say("hgetall h")) === "a\n1");
+
+  const [secured] = await startMemoryNodes(1);
+  nodes.push(secured!);
+  const user = prompt({ isRedisMode: true }, addressOf(secured!));
+  expect(await user.say("acl setuser default >secret", "reset", "ping", "auth secret", "ping")).toBe(
+    "OK\nRESET\nNOAUTH Authentication required.\n\nOK\nPONG",
+  );
 });
 
 test("connect switches to another cluster, keeps the database, and never returns to the former one", async () => {

@@ -43,6 +43,7 @@ const SETTING =
 /** Enough to pass two nodes that are down, and follow a redirect. */
 const ATTEMPTS_MAX = 4;
 const MULTI = [utf8("MULTI")];
+const HELLO_2 = [utf8("HELLO"), utf8("2")];
 
 export class RedisSession {
   readonly #parts: SessionParts;
@@ -52,6 +53,7 @@ export class RedisSession {
   #subscriptions = new Subscriptions();
   /** By their text, in the order of their last use. */
   readonly #settings = new Map<string, RespCommand>();
+  #usesResp2 = false;
   #transaction: TransactionState = "none";
   readonly #watched = new Set<string>();
   /** Keys whose WATCH has failed, or has ended with its connection. */
@@ -67,6 +69,16 @@ export class RedisSession {
 
   get isListening(): boolean {
     return this.#subscriptions.mode !== undefined;
+  }
+
+  /** Whether connections begin in RESP2, as those of redis-cli do. The client library has only RESP3. */
+  get usesResp2(): boolean {
+    return this.#usesResp2;
+  }
+
+  set usesResp2(usesResp2: boolean) {
+    if (usesResp2 !== this.#usesResp2) this.disconnect("the mode has changed");
+    this.#usesResp2 = usesResp2;
   }
 
   /** The state as the prompt shows it. */
@@ -87,7 +99,7 @@ export class RedisSession {
       throw refusal("the prompt waits for each reply, so CLIENT REPLY must stay on");
     if (name === "unwatch") this.#unguarded.clear();
     const isSetting = SETTING.test(command);
-    const hasState = this.#settings.size > 0 || this.#watched.size > 0 || this.isListening;
+    const hasState = this.#usesResp2 || this.#settings.size > 0 || this.#watched.size > 0 || this.isListening;
     if (!hasState && !isSetting && connectionCommandIn(args) === undefined)
       return (await this.#parts.client()).commandBytes(args);
     const reply = await this.#call(args);
@@ -216,7 +228,11 @@ export class RedisSession {
   }
 
   async #open(route: Route, transaction: TransactionState): Promise<RedisConnection> {
-    const greeting = [...this.#settings.values(), ...(transaction === "none" ? [] : [MULTI])];
+    const greeting = [
+      ...(this.#usesResp2 ? [HELLO_2] : []),
+      ...this.#settings.values(),
+      ...(transaction === "none" ? [] : [MULTI]),
+    ];
     const connection = Client.openRedisConnection(await this.#parts.client(), route, greeting, {
       takes: (reply) => {
         const kind = this.#subscriptions.classify(reply);
