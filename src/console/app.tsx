@@ -14,6 +14,7 @@ import { linkTo, usePlace } from "./location.ts";
 import { Login } from "./login.tsx";
 import { NodeView } from "./node/node-view.tsx";
 import { type Requested, useRequest } from "./use-request.ts";
+import { Health } from "./use-retry.ts";
 
 const POLL_MS = 1000;
 /** In the demo, the user waits for an election. */
@@ -75,7 +76,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
     );
   };
   return (
-    <>
+    <Health.Provider value={health}>
       <header class="top">
         <a class="brand" href={linkTo("cluster")}>
           <svg viewBox="0 0 24 24" aria-hidden="true">
@@ -119,7 +120,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
           </div>
         )}
       </main>
-    </>
+    </Health.Provider>
   );
 }
 

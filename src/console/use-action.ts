@@ -1,36 +1,28 @@
 import { useState } from "preact/hooks";
+import { useFailure } from "./use-failure.ts";
 
 export interface Action {
   readonly isRunning: boolean;
-  /** The failure of the last run. */
+  /** The failure of the last run, until the user moves on. */
   readonly error: Error | undefined;
   readonly run: (work: () => Promise<unknown>) => void;
   /** A handler for the submit event of a form. */
   readonly onSubmit: (work: () => Promise<unknown>) => (event: Event) => void;
 }
 
-/** Runs what a user has asked for, one request at a time. A failure is forgotten when `scope` changes, as a store does after a login. */
+/** Runs what a user has asked for, one request at a time. `scope` is that of `useFailure`. */
 export function useAction(scope?: unknown): Action {
-  const [{ isRunning, error, failedIn }, setState] = useState<{
-    isRunning: boolean;
-    error?: Error;
-    failedIn?: unknown;
-  }>({
-    isRunning: false,
-  });
+  const [isRunning, setRunning] = useState(false);
+  const { error, attempt } = useFailure(scope);
   const run = async (work: () => Promise<unknown>): Promise<void> => {
     if (isRunning) return;
-    setState({ isRunning: true });
-    try {
-      await work();
-      setState({ isRunning: false });
-    } catch (failure) {
-      setState({ isRunning: false, error: failure as Error, failedIn: scope });
-    }
+    setRunning(true);
+    await attempt(work);
+    setRunning(false);
   };
   return {
     isRunning,
-    error: failedIn === scope ? error : undefined,
+    error,
     run,
     onSubmit: (work) => (event) => {
       event.preventDefault();

@@ -1,5 +1,6 @@
 import { useCallback, useEffect, useState } from "preact/hooks";
 import { hasCode, unreachable } from "./api.ts";
+import { useRetry } from "./use-retry.ts";
 
 export interface Requested<Value> {
   /** The last result. A polled value remains while later requests fail. */
@@ -53,5 +54,6 @@ export function useRequest<Value>(load: () => Promise<Value>, pollMs?: number): 
   }, [load, pollMs, round]);
   // The result for one key must never appear under the name of another.
   const { value, receivedAtMs, error } = state.load === load ? state : ({} as typeof state);
+  useRetry(pollMs === undefined ? error : undefined, reload);
   return { value, receivedAtMs, error, reload };
 }

@@ -125,6 +125,60 @@ describe.skipIf(CHROMIUM === null)("concurrent edits", () => {
       }
     }));
 
+  test("an error goes away when the user corrects its input, cancels, or does something else", async () => {
+    await client.command(["HSET", "errors", "a", "1"]);
+    await visit(urlOf("errors"), async (page) => {
+      page.on("dialog", (dialog) => dialog.accept());
+      const alert = detail(page).getByRole("alert");
+      const search = page.getByRole("searchbox");
+      const conflict = async (): Promise<void> => {
+        await press(page, "Edit a");
+        await field(page, "New value").fill("mine");
+        await client.command(["HINCRBY", "errors", "a", 1]);
+        await press(page, "Save");
+      };
+      const duplicate = async (): Promise<void> => {
+        await field(page, "Field").fill("a");
+        await press(page, "Add field");
+      };
+      const badTtl = async (): Promise<void> => {
+        await field(page, "TTL").fill("soon");
+        await press(page, "Set TTL");
+      };
+      for (const [fail, moveOn] of [
+        [conflict, () => press(page, "Cancel")],
+        [conflict, () => field(page, "New value").press("Escape")],
+        [duplicate, () => search.press("Enter")],
+        [duplicate, () => field(page, "Field").fill("b")],
+        [badTtl, () => field(page, "TTL").fill("1h")],
+        [badTtl, () => press(page, "Refresh")],
+      ] as const) {
+        await fail();
+        await alert.waitFor();
+        // A user who types in another box may not have seen the error yet.
+        await search.fill("a");
+        expect(await alert.count()).toBe(1);
+        await moveOn();
+        await alert.waitFor({ state: "detached" });
+      }
+    });
+  });
+
+  test("the errors of an outage go away with it", async () => {
+    await client.put("outage", "back");
+    await visit(urlOf("none"), async (page) => {
+      await shows(detail(page), "does not exist");
+      await page.route(/v1\//, (route) => route.abort());
+      await shows(page.getByRole("banner"), "Offline");
+      await page.goto(`${urlOf("outage")}&prefix=out`);
+      for (const part of [detail(page), region(page, "Keys")]) await shows(part, "does not respond");
+      await page.unrouteAll();
+      expect(await field(page, "Value").inputValue()).toBe("back");
+      await shows(region(page, "Keys"), "outage");
+      expect(await page.getByRole("alert").count()).toBe(0);
+    });
+  });
+
   test("a write that arrives just before the edit is not overwritten", async () => {
     await client.command(["HSET", "raced", "a", "1"]);
     await visit(urlOf("raced"), async (page) => {

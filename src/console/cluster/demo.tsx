@@ -1,11 +1,12 @@
 /** The controls of `flotilla demo`. Only the demo's own server has these routes. */
 import type { JSX } from "preact";
-import { useCallback, useState } from "preact/hooks";
+import { useCallback } from "preact/hooks";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import type { DemoState } from "../../demo/demo-state.ts";
 import type { Api } from "../api.ts";
 import { Badge, Card, Failure, Stat } from "../controls.tsx";
 import { count } from "../format.ts";
+import { useFailure } from "../use-failure.ts";
 import { useRequest } from "../use-request.ts";
 
 export interface Demo {
@@ -30,11 +31,10 @@ const ACTIONS: Readonly<Record<Process["state"], Readonly<Record<string, string>
 export function useDemo(api: Api, isDemo: boolean, onChange: () => void): Demo | undefined {
   const load = useCallback(async () => (isDemo ? api.json<DemoState>("demo") : undefined), [api, isDemo]);
   const { value: state, reload } = useRequest(load, isDemo ? POLL_MS : undefined);
-  const [error, setError] = useState<Error | undefined>(undefined);
+  const { error, attempt } = useFailure(api);
   // Unlike edits, these actions may overlap: a quick second click must not be dropped.
   const post = async (path: string): Promise<void> => {
-    setError(undefined);
-    await api.send(`demo/${path}`, { method: "POST" }).catch(setError);
+    await attempt(() => api.send(`demo/${path}`, { method: "POST" }));
     reload();
     onChange();
   };

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { Failure } from "../controls.tsx";
 import { count } from "../format.ts";
+import { useRetry } from "../use-retry.ts";
 import { type Batch, fillPage, isComplete, type Source } from "./search.ts";
 
 export interface Pages<Item> {
@@ -70,6 +71,7 @@ export function usePages<Item, Cursor>(source: Source<Item, Cursor>, plural: str
     // A write must not resume a search that the user has stopped.
     if (reloads > 0) void read(blank, page, status === "stopped" && !error ? searched : undefined);
   }, [reloads]);
+  useRetry(error, reload);
   const resume = (): void => void read(page);
   const hasNext = next !== undefined && isComplete(page);
   const isUnfinished = searched > 0 && !isComplete(page);
