@@ -3,7 +3,7 @@ import { BAD_NAME, SCRIPT_FLAGS } from "./shebang.ts";
 
 /**
  * The part of the prelude that defines `loadLibrary(code)`. It returns the list of registered functions, or nil and the error reply. While
- * a library loads, its only global is a reduced `redis`. Afterwards it sees the globals of scripts.
+ * a library loads, its only global is a reduced `redis`, which Valkey also names `server`. Afterwards it sees the globals of scripts.
  */
 export const FUNCTION_PRELUDE = `
 local FLAGS = {${SCRIPT_FLAGS.map((flag) => `['${flag}'] = true`).join(", ")}}
@@ -75,7 +75,8 @@ local loadingRedis = {register_function = register}
 for name in ('log LOG_DEBUG LOG_VERBOSE LOG_NOTICE LOG_WARNING REDIS_VERSION REDIS_VERSION_NUM'):gmatch('%S+') do
   loadingRedis[name] = redis[name]
 end
-local loadingGlobals = setmetatable({redis = setmetatable(loadingRedis, getmetatable(_G))}, getmetatable(_G))
+setmetatable(loadingRedis, getmetatable(_G))
+local loadingGlobals = setmetatable({redis = loadingRedis, server = loadingRedis}, getmetatable(_G))
 freeze(loadingGlobals)
 
 local lookup = {__index = _G}

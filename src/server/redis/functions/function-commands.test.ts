@@ -107,6 +107,16 @@ const COMMANDS: readonly (readonly Word[])[] = [
   ...["FLUSHALL", "FCALL f 0", "FUNCTION DELETE lib", "FCALL f 0", "FUNCTION LIST"].map(words),
 ];
 
+test("a library may name the Redis API `server`, as on Valkey", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const body =
+    "server.log(server.LOG_DEBUG, 'loading') server.register_function('f', function(keys) return server.call('incr', keys[1]) end)";
+  expect(await client.pipeline([load(library(body)), words("FCALL f 1 k")])).toEqual(["$3\r\nlib", ":1"]);
+  expect(await client.call(...load(library("server.call('ping')")))).toContain(
+    "nonexistent global variable 'call'",
+  );
+});
+
 describe.skipIf(program === null)("beside redis-server", () => {
   async function connectBoth(stack: AsyncDisposableStack) {
     const redis = await startRedisServer(program!);
