@@ -21,6 +21,8 @@ export interface Operand {
   /** `undefined`: the key does not exist. The members of a set have the score 1. */
   readonly members: SortedSet | FieldMap | undefined;
   readonly weight: number;
+  /** Every member counts as if it had the score 1. */
+  readonly ignoresScores?: boolean;
 }
 
 export type Aggregate = (total: number, score: number) => number;
@@ -52,7 +54,7 @@ export function openMembers(transaction: Transaction, key: Uint8Array): Operand[
 export const uniteScored: ScoredOperation = function* (operands, aggregate, work) {
   const sorted = bySize(operands);
   yield* merge(sorted, work, (total, index, score) => {
-    const weighted = zeroIfNaN(score * sorted[index]!.weight);
+    const weighted = zeroIfNaN(weigh(sorted[index]!, score));
     return total === undefined ? weighted : aggregate(total, weighted);
   });
 };
@@ -67,11 +69,11 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
   const scores: (number | undefined)[] = [];
   for (const item of hashedItems(smallest!)) {
     const member = item.key.slice(HASH_BYTES);
-    let total: number | undefined = zeroIfNaN(item.score * smallest!.weight);
+    let total: number | undefined = zeroIfNaN(weigh(smallest!, item.score));
     for (let i = 0; i < others.length && total !== undefined; i++) {
       const score = firstOf[i] === i ? scoreIn(others[i]!, member) : scores[firstOf[i]!];
       scores[i] = score;
-      total = score === undefined ? undefined : aggregate(total, score * others[i]!.weight);
+      total = score === undefined ? undefined : aggregate(total, weigh(others[i]!, score));
       yield;
     }
     yield total === undefined ? undefined : { member, score: total };
@@ -137,6 +139,10 @@ function* merge(
       total = undefined;
     }
   }
+}
+
+function weigh({ weight, ignoresScores }: Operand, score: number): number {
+  return ignoresScores ? weight : score * weight;
 }
 
 function isCompactSet(members: Operand["members"]): members is FieldMap {

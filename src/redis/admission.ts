@@ -1,11 +1,11 @@
 /** The checks that every command passes: on a connection, in MULTI, in a pipeline and in a script. */
-import type { Features } from "../../protocol/features.ts";
+import type { FeatureName, Features } from "../../protocol/features.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Permissions } from "../security/permissions.ts";
 import { type Arguments, hasArity } from "./arguments.ts";
 import { type Command, commandIn, keysIn } from "./command.ts";
-import { wrongArity } from "./errors.ts";
+import { CommandError, wrongArity } from "./errors.ts";
 import { findKeys } from "./key-specs.ts";
 
 /** The error for a wrong number of arguments, or for one that is too long. */
@@ -27,8 +27,18 @@ export function isAllowedInMulti(
   database: string,
   features: Features,
 ): boolean {
-  if (!isTransactional || (row.feature !== undefined && !features.isActive(row.feature))) return false;
+  const needed = [row.feature, featureOfOptions(row, args)];
+  if (!isTransactional || needed.some((name) => name !== undefined && !features.isActive(name))) return false;
   return row.allowsMulti?.(args, database) ?? true;
+}
+
+function featureOfOptions({ featureFor }: Command["row"], args: Arguments): FeatureName | undefined {
+  try {
+    return featureFor?.(args);
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
 }
 
 export interface MissingPermission {

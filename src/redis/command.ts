@@ -73,6 +73,8 @@ export interface CommandRow {
   readonly runsInTransaction?: true;
   /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
   readonly feature?: FeatureName;
+  /** The same for options that are newer than the command. It may throw `CommandError`: every version refuses invalid arguments. */
+  readonly featureFor?: (args: Arguments) => FeatureName | undefined;
   /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
 }

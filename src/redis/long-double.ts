@@ -18,6 +18,8 @@ const DECIMALS = 17n;
 /** Redis reads numbers into a buffer of this size. */
 const TEXT_MAX = 5 * 1024;
 
+export const LONG_DOUBLE_MAX: LongDouble = { digits: 2n ** BigInt(DIGITS) - 1n, exponent: EXPONENT_MAX };
+
 /** Reads a number as C does, without blanks before it. `undefined`: `text` is none. */
 export function parseLongDouble(text: string): LongDouble | undefined {
   if (text.length >= TEXT_MAX) return undefined;
@@ -42,6 +44,17 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undef
   const sum = (a.digits << BigInt(a.exponent - exponent)) + (b.digits << BigInt(b.exponent - exponent));
   const result = exponent >= 0 ? rounded(sum << BigInt(exponent), 1n) : rounded(sum, 1n << BigInt(-exponent));
   return result.isInfinite ? undefined : result;
+}
+
+/** `undefined`: the difference is not finite. */
+export function subtractLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undefined {
+  return addLongDoubles(a, { ...b, digits: -b.digits });
+}
+
+export function isLessLongDouble(a: LongDouble, b: LongDouble): boolean {
+  if (a.isInfinite || b.isInfinite) return (a.isInfinite ? a.digits : 0n) < (b.isInfinite ? b.digits : 0n);
+  const exponent = Math.min(a.exponent, b.exponent);
+  return a.digits << BigInt(a.exponent - exponent) < b.digits << BigInt(b.exponent - exponent);
 }
 
 /** At most 17 decimals, without zeros at the end. */

@@ -64,6 +64,8 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "getset incrby decrby incrbyfloat cad delifeq": ["<both> 7"],
   "mget lcs": ["<read> <read>"],
   "mset msetnx": ["<write> 7 <write> 8"],
+  msetex: ["2 <write> 7 <write> 8 EX 1000"],
+  increx: ["<both> BYINT 7 UBOUND 10 SATURATE EX 1000 ENX"],
   "strlen type memory|usage object|encoding object|refcount object|idletime object|freq": ["<some>"],
   "incr decr getdel": ["<both>"],
   cas: ["<both> 7 8"],

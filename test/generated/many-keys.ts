@@ -16,7 +16,9 @@ export function withKeys(sample: CommandSample, keys: readonly string[]): string
   const added = keys.length - sample.keyUses.length;
   const last = words.lastIndexOf(PLACEHOLDER);
   const before = words.findLastIndex((word, at) => at < last && word !== PLACEHOLDER);
-  if (sample.command.row.syntax!.includes("numkeys")) words[before] = String(Number(words[before]) + added);
+  // MSETEX has values between its keys.
+  const countAt = wordsPerKey(sample) === 1 ? before : 1;
+  if (sample.command.row.syntax!.includes("numkeys")) words[countAt] = String(Number(words[countAt]) + added);
   const ids: string[] = words[before] === "STREAMS" ? Array(added).fill(words.at(-1)) : [];
   const repeated: string[][] = Array(added).fill(words.slice(last, last + wordsPerKey(sample)!));
   let next = 0;

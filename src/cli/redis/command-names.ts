@@ -4,7 +4,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 /** By the groups of Redis' documentation. */
 export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   strings: words(`append cad cas decr decrby delex delifeq digest get getdel getex getrange getset incr incrby
-    incrbyfloat lcs mget mset msetnx psetex set setex setnx setrange strlen substr`),
+    incrbyfloat increx lcs mget mset msetex msetnx psetex set setex setnx setrange strlen substr`),
   bits: words("bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
   hashes:
     words(`hdel hexists hexpire hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby hincrbyfloat hkeys hlen
@@ -19,8 +19,8 @@ export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> =
     zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank
     zscan zscore zunion zunionstore`),
   streams:
-    words(`xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange
-    xsetid xtrim`),
+    words(`xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup xinfo xlen xnack xpending xrange xread
+    xreadgroup xrevrange xsetid xtrim`),
   geo: words(`geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
     geosearchstore`),
   hyperloglog: words("pfadd pfcount pfmerge"),

@@ -10,11 +10,13 @@ import {
   type Position,
   positionOfScore,
 } from "./geohash.ts";
+import { type Bounds, boundsOf, encloses, RADIANS } from "./polygon.ts";
 
 /** In meters. */
 export type Shape =
   | { readonly kind: "circle"; readonly radius: number }
-  | { readonly kind: "box"; readonly width: number; readonly height: number };
+  | { readonly kind: "box"; readonly width: number; readonly height: number }
+  | { readonly kind: "polygon"; readonly vertices: readonly Position[] };
 
 export interface Match extends ScoredMember {
   /** From the center, in meters. */
@@ -35,7 +37,6 @@ const NEIGHBORHOOD = [
   [1, -1],
   [-1, -1],
 ] as const;
-const RADIANS = Math.PI / 180;
 
 /** Reads the cell of the center and up to eight neighbors. Yields `undefined` for each of their members that lies outside of the shape. */
 export function* searchArea(
@@ -75,6 +76,8 @@ function distanceWithin(center: Position, shape: Shape, position: Position): num
     const distance = distanceBetween(center, position);
     return distance <= shape.radius ? distance : undefined;
   }
+  if (shape.kind === "polygon")
+    return encloses(shape.vertices, position) ? distanceBetween(center, position) : undefined;
   const isInside =
     meridianDistance(center, position) <= shape.height / 2 &&
     distanceBetween(position, { longitude: center.longitude, latitude: position.latitude }) <=
@@ -83,29 +86,51 @@ function distanceWithin(center: Position, shape: Shape, position: Position): num
 }
 
 /** The cells that cover the shape, in a grid with 2^`bits` rows whose cells are about as large as the shape. */
-function cellsAround({ longitude, latitude }: Position, shape: Shape): { bits: number; cells: Set<number> } {
+function cellsAround(center: Position, shape: Shape): { bits: number; cells: Set<number> } {
+  const { west, east, south, north, radius } = extentOf(center, shape);
+  // The center of a polygon may lie closer to a pole than the grid reaches.
+  const latitude = Math.max(-LATITUDE_MAX, Math.min(LATITUDE_MAX, center.latitude));
+  const axesAt = (bits: number) =>
+    [
+      axisAround(center.longitude, west, east, LONGITUDE_MAX, bits),
+      axisAround(latitude, south, north, LATITUDE_MAX, bits),
+    ] as const;
+
+  let bits = gridBitsFor(radius, latitude);
+  if (bits > 1 && !axesAt(bits).every(({ isCovered }) => isCovered)) bits--;
+  const [columns, rows] = axesAt(bits);
+  const cells = new Set<number>();
+  for (const [right, up] of NEIGHBORHOOD) {
+    const column = columns.cells[right + 1];
+    const row = rows.cells[up + 1];
+    if (column !== undefined && row !== undefined) cells.add(interleave(column, row));
+  }
+  return { bits, cells };
+}
+
+/** `radius`: the distance from the center to the farthest point of the shape, in meters. */
+function extentOf(center: Position, shape: Shape): Bounds & { readonly radius: number } {
+  if (shape.kind === "polygon") {
+    const bounds = boundsOf(shape.vertices);
+    const distances = [bounds.west, bounds.east].flatMap((longitude) =>
+      [bounds.south, bounds.north].map((latitude) => distanceBetween(center, { longitude, latitude })),
+    );
+    return { ...bounds, radius: Math.max(...distances) };
+  }
+  const { longitude, latitude } = center;
   const isCircle = shape.kind === "circle";
   const halfWidth = isCircle ? shape.radius : shape.width / 2;
   const halfHeight = isCircle ? shape.radius : shape.height / 2;
   const latitudeReach = halfHeight / EARTH_RADIUS_METERS / RADIANS;
   const narrowest = Math.cos((Math.abs(latitude) + latitudeReach) * RADIANS);
   const longitudeReach = halfWidth / EARTH_RADIUS_METERS / narrowest / RADIANS;
-  const axesAt = (bits: number) =>
-    [
-      axisAround(longitude, longitudeReach, LONGITUDE_MAX, bits),
-      axisAround(latitude, latitudeReach, LATITUDE_MAX, bits),
-    ] as const;
-
-  let bits = gridBitsFor(isCircle ? shape.radius : Math.hypot(halfWidth, halfHeight), latitude);
-  if (bits > 1 && !axesAt(bits).every(({ isCovered }) => isCovered)) bits--;
-  const [columns, rows] = axesAt(bits);
-  const cells = new Set<number>();
-  for (const [east, north] of NEIGHBORHOOD) {
-    const column = columns.cells[east + 1];
-    const row = rows.cells[north + 1];
-    if (column !== undefined && row !== undefined) cells.add(interleave(column, row));
-  }
-  return { bits, cells };
+  return {
+    west: longitude - longitudeReach,
+    east: longitude + longitudeReach,
+    south: latitude - latitudeReach,
+    north: latitude + latitudeReach,
+    radius: isCircle ? shape.radius : Math.hypot(halfWidth, halfHeight),
+  };
 }
 
 function gridBitsFor(radius: number, latitude: number): number {
@@ -115,14 +140,13 @@ function gridBitsFor(radius: number, latitude: number): number {
   return Math.max(1, Math.min(GRID_BITS, doublings - 1 - polar));
 }
 
-/** The column or row of `degrees` between its two neighbors, which are `undefined` beyond `reach`; and whether the three cover `reach`. */
-function axisAround(degrees: number, reach: number, max: number, bits: number) {
+/** The column or row of `degrees` between its two neighbors, which are `undefined` outside of `low` to `high`; and whether the three cover that range. */
+function axisAround(degrees: number, low: number, high: number, max: number, bits: number) {
   const count = 2 ** bits;
   const cell = cellOf(degrees, max, bits);
   const before = (cell + count - 1) % count;
   const after = (cell + 1) % count;
   const edge = (index: number): number => edgeOf(index, max, bits);
-  const [low, high] = [degrees - reach, degrees + reach];
   return {
     cells: [
       bits > 1 && edge(cell) < low ? undefined : before,

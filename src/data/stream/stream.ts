@@ -102,9 +102,9 @@ export class Stream {
     return true;
   }
 
-  /** Removes the `count` oldest entries. */
-  trim(count: number): void {
-    const { from } = this.span;
+  /** Removes the `count` oldest entries, apart from the first `kept`. */
+  trim(count: number, kept = 0): void {
+    const from = this.span.from + kept;
     this.tree.removeRange(from, from + count);
     this.#length -= count;
   }

@@ -76,8 +76,9 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: -4,
     flags: ["write", "denyoom"],
     keys: [keyAt(2, "OW", "update"), keysFrom(3, 1, "RO", "access")],
-    summary: "Stores AND, OR, XOR or NOT of values in a key, and returns the length of the result.",
-    syntax: "(AND | OR | XOR | NOT) destkey:key key ...",
+    featureFor: (args) => (/^(DIFF1?|ANDOR|ONE)$/.test(optionName(args[1]!)) ? "redis8" : undefined),
+    summary: "Combines values bit by bit, stores the result in a key, and returns its length.",
+    syntax: "(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key ...",
     execute: combine,
   },
 ];
@@ -156,36 +157,78 @@ function firstBit(value: Uint8Array, bit: number, args: Arguments): number {
   return bit === 0 && args.length <= 4 ? value.length * 8 : -1;
 }
 
-const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
-  AND: (a, b) => a & b,
-  OR: (a, b) => a | b,
-  XOR: (a, b) => a ^ b,
+type Operation = (a: number, b: number) => number;
+
+const OR: Operation = (a, b) => a | b;
+const AND: Operation = (a, b) => a & b;
+const OPERATIONS: Readonly<Record<string, Operation>> = { AND, OR, XOR: (a, b) => a ^ b };
+/** These combine the first source with the OR of the others. */
+const WITH_FIRST: Readonly<Record<string, Operation>> = {
+  DIFF: (first, others) => first & ~others,
+  DIFF1: (first, others) => ~first & others,
+  ANDOR: AND,
 };
 
 function combine(transaction: Transaction, args: Arguments, reply: Reply): void {
-  const name = optionName(args[1]!);
-  const isNot = name === "NOT";
-  const operation = OPERATIONS[name];
-  if (operation === undefined && !isNot) throw new CommandError(SYNTAX_ERROR);
-  if (isNot && args.length !== 4) {
-    throw new CommandError("ERR BITOP NOT must be called with a single source key.");
-  }
-  const [first, ...others] = withoutRepeatedPairs(args.slice(3));
-  let result = new Uint8Array(getString(transaction, first!) ?? NOTHING);
-  if (isNot) for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
-  for (const key of others) {
-    const source = getString(transaction, key) ?? NOTHING;
-    if (source.length > result.length) result = new Uint8Array(result.buffer.transfer(source.length));
-    for (let i = 0; i < source.length; i++) result[i] = operation!(result[i]!, source[i]!);
-    if (name === "AND") result.fill(0, source.length);
-  }
+  const result = resultOf(transaction, optionName(args[1]!), args.slice(3));
   if (result.length > 0) transaction.put(args[2]!, result, 0, "set");
   else if (transaction.get(args[2]!) !== undefined) transaction.delete(args[2]!, "del");
   reply.integer(result.length);
 }
 
-/** Keeps each key once or twice, by the parity of its count. The result is the same, and the stored data bounds the work. */
+function resultOf(transaction: Transaction, name: string, keys: Arguments): Uint8Array {
+  if (name in OPERATIONS) return fold(transaction, keys, OPERATIONS[name]!);
+  if (name === "ONE") return setOnce(transaction, keys);
+  if (name === "NOT") {
+    if (keys.length > 1) throw new CommandError("ERR BITOP NOT must be called with a single source key.");
+    const result = fold(transaction, keys, OR);
+    for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
+    return result;
+  }
+  const operation = WITH_FIRST[name];
+  if (operation === undefined) throw new CommandError(SYNTAX_ERROR);
+  if (keys.length < 2)
+    throw new CommandError(`ERR BITOP ${name} must be called with at least two source keys.`);
+  const others = fold(transaction, keys.slice(1), OR);
+  const first = getString(transaction, keys[0]!) ?? NOTHING;
+  const result = extended(others, first.length);
+  for (let i = 0; i < result.length; i++) result[i] = operation(i < first.length ? first[i]! : 0, result[i]!);
+  return result;
+}
+
+function fold(transaction: Transaction, keys: Arguments, operation: Operation): Uint8Array<ArrayBuffer> {
+  const [first, ...others] = withoutRepeatedPairs(keys);
+  let result = new Uint8Array(getString(transaction, first!) ?? NOTHING);
+  for (const key of others) {
+    const source = getString(transaction, key) ?? NOTHING;
+    result = extended(result, source.length);
+    for (let i = 0; i < source.length; i++) result[i] = operation(result[i]!, source[i]!);
+    if (operation === AND) result.fill(0, source.length);
+  }
+  return result;
+}
+
+/** The bits that exactly one source has. */
+function setOnce(transaction: Transaction, keys: Arguments): Uint8Array {
+  let [once, seen] = [new Uint8Array(0), new Uint8Array(0)];
+  for (const key of withoutRepeatedPairs(keys)) {
+    const source = getString(transaction, key) ?? NOTHING;
+    [once, seen] = [extended(once, source.length), extended(seen, source.length)];
+    for (let i = 0; i < source.length; i++) {
+      once[i] = (once[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
+      seen[i] = seen[i]! | source[i]!;
+    }
+  }
+  return once;
+}
+
+/** Pads `bytes` with zeros to at least `length`. Use only the result afterwards. */
+function extended(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> {
+  return length > bytes.length ? new Uint8Array(bytes.buffer.transfer(length)) : bytes;
+}
+
+/** Keeps a repeated key two or three times, by the parity of its count. The result is the same, and the stored data bounds the work. */
 function withoutRepeatedPairs(keys: readonly Uint8Array[]): readonly Uint8Array[] {
   const groups = Map.groupBy(keys, (key) => Buffer.from(key).toString("latin1"));
-  return [...groups.values()].flatMap((group) => group.slice(0, 2 - (group.length % 2)));
+  return [...groups.values()].flatMap((group) => group.slice(0, 2 + (group.length % 2)));
 }

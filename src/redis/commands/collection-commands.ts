@@ -13,10 +13,12 @@ import { SORTED_SET_POP_COMMANDS } from "./sorted-set-pops.ts";
 import { SORTED_SET_RANGE_COMMANDS } from "./sorted-set-ranges.ts";
 import { SORTED_SET_COMMANDS } from "./sorted-sets.ts";
 import { STREAM_CLAIM_COMMANDS } from "./stream-claims.ts";
+import { STREAM_DELETE_COMMANDS } from "./stream-deletes.ts";
 import { XGROUP } from "./stream-groups.ts";
 import { XINFO } from "./stream-info.ts";
 import { STREAM_PENDING_COMMANDS } from "./stream-pending.ts";
 import { STREAM_READ_COMMANDS } from "./stream-reads.ts";
+import { STREAM_RELEASE_COMMANDS } from "./stream-release.ts";
 import { STREAM_COMMANDS } from "./streams.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
@@ -37,6 +39,8 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...STREAM_READ_COMMANDS,
   ...STREAM_PENDING_COMMANDS,
   ...STREAM_CLAIM_COMMANDS,
+  ...STREAM_DELETE_COMMANDS,
+  ...STREAM_RELEASE_COMMANDS,
   XGROUP,
   XINFO,
 ];

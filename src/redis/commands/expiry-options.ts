@@ -24,6 +24,9 @@ export const UNITS = {
 } as const;
 export type Unit = keyof typeof UNITS;
 
+export const UNITS_SYNTAX =
+  "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time";
+
 export const isUnit = (option: string): option is Unit =>
   option === "EX" || option === "PX" || option === "EXAT" || option === "PXAT";
 

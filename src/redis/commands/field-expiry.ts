@@ -71,8 +71,9 @@ const ROWS: readonly CollectionRow[] = [
     arity: -6,
     flags: ["write", "denyoom", "fast"],
     keys: UPDATE,
-    summary: "Sets fields of a hash with their expiry time. Returns 0 if FNX or FXX prevents that.",
-    syntax: `key [FNX | FXX] [${TIMES} | KEEPTTL] FIELDS numfields:integer (field value) ...`,
+    featureFor: (args) => parseFieldOptions(args, "hsetex", 0).keyCondition && "redis8",
+    summary: "Sets fields of a hash with their expiry time. Returns 0 if a condition prevents that.",
+    syntax: `key [NX | XX] [FNX | FXX] [${TIMES} | KEEPTTL] FIELDS numfields:integer (field value) ...`,
     execute: setAndExpire,
   },
   {
@@ -207,11 +208,15 @@ function setAndExpire(
   environment: Environment,
 ): void {
   const key = args[1]!;
-  const { change, condition, items } = parseFieldOptions(args, "hsetex", transaction.wallMs);
+  const { change, condition, keyCondition, items } = parseFieldOptions(args, "hsetex", transaction.wallMs);
   const fields = items.filter((_, index) => index % 2 === 0);
   const deadline = newDeadline(transaction, change, fields, environment);
-  const hash = openHash(transaction, key) ?? createHash(transaction, key);
-  if (condition !== undefined && fields.some((field) => hash.has(field) !== (condition === "FXX"))) {
+  const existing = openHash(transaction, key);
+  const hash = existing ?? createHash(transaction, key);
+  if (
+    keyCondition === (existing === undefined ? "XX" : "NX") ||
+    (condition !== undefined && fields.some((field) => hash.has(field) !== (condition === "FXX")))
+  ) {
     reply.integer(REFUSED);
     return;
   }

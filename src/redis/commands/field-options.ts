@@ -3,7 +3,7 @@ import type { DeadlineCondition } from "../../../protocol/messages.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import { CommandError, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { quotedArgument } from "../without-secrets.ts";
 import { integerFrom } from "./collection-parts.ts";
 import { type ExpiryChange, type ExpiryTime, isUnit, UNITS, type Unit } from "./expiry-options.ts";
@@ -55,6 +55,8 @@ export interface FieldOptions {
   /** `undefined`: no option names the expiry. */
   readonly change: ExpiryChange | undefined;
   readonly condition: "FNX" | "FXX" | undefined;
+  /** Valkey's condition on the whole key. */
+  readonly keyCondition: "NX" | "XX" | undefined;
   /** The fields of HGETEX; for HSETEX, each is followed by its value. */
   readonly items: Arguments;
 }
@@ -69,6 +71,7 @@ export function parseFieldOptions(
   const word = isSet ? "KEEPTTL" : "PERSIST";
   let change: ExpiryChange | undefined;
   let condition: FieldOptions["condition"];
+  let keyCondition: FieldOptions["keyCondition"];
   let items: Arguments | undefined;
   for (let i = 2; i < args.length; i++) {
     const option = optionName(args[i]!);
@@ -87,10 +90,13 @@ export function parseFieldOptions(
       if (condition !== undefined)
         throw new CommandError("ERR Only one of FXX or FNX arguments can be specified");
       condition = option;
+    } else if (isSet && (option === "NX" || option === "XX")) {
+      if ((keyCondition ?? option) !== option) throw new CommandError(SYNTAX_ERROR);
+      keyCondition = option;
     } else throw unknownArgument(args, i);
   }
   if (items === undefined) throw new CommandError(MISSING_FIELDS);
-  return { change, condition, items };
+  return { change, condition, keyCondition, items };
 }
 
 /** `at`: the index of the word FIELDS. `width`: the number of arguments for each field. */

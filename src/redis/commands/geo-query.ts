@@ -1,8 +1,9 @@
 /** The arguments of GEOSEARCH and of the deprecated commands that it replaces. */
 import type { Position } from "../../data/geo/geohash.ts";
+import { centerOf } from "../../data/geo/polygon.ts";
 import type { Shape } from "../../data/geo/search.ts";
 import type { SortedSet } from "../../data/sorted-set.ts";
-import { type Arguments, integer, optionName, shownText } from "../arguments.ts";
+import { type Arguments, integer, optionName, parseCount, shownText } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { parsePosition, parseUnit, positionOf } from "./geo.ts";
 import { double } from "./sorted-sets.ts";
@@ -46,7 +47,7 @@ export function parseGeoQuery(args: Arguments, form: GeoForm, set: SortedSet | u
   if (form.center === "member") query.center = centerAt(set, args[2]!);
   if (query.center !== undefined) parseCircle(query, args, first - 2);
 
-  let origin: "member" | "position" | undefined;
+  let origin: "member" | "position" | "polygon" | undefined;
   for (let i = first; i < args.length; i++) {
     const option = optionName(args[i]!);
     const left = args.length - 1 - i;
@@ -62,18 +63,25 @@ export function parseGeoQuery(args: Arguments, form: GeoForm, set: SortedSet | u
       query.destination = args[++i]!;
       query.flags[option === "STORE" ? "delete" : "add"]("STOREDIST");
     } else if (option === "STOREDIST" && form.mayStore) query.flags.add(option);
-    else if (option === "FROMMEMBER" && left >= 1 && origin !== "position") {
+    else if (option === "FROMMEMBER" && left >= 1 && (origin ?? "member") === "member") {
       origin = "member";
       query.center = centerAt(set, args[++i]!);
-    } else if (option === "FROMLONLAT" && left >= 2 && origin !== "member") {
+    } else if (option === "FROMLONLAT" && left >= 2 && (origin ?? "position") === "position") {
       origin = "position";
       query.center = parsePosition(args[++i]!, args[++i]!);
-    } else if (option === "BYRADIUS" && left >= 2 && query.shape?.kind !== "box") {
+    } else if (option === "BYRADIUS" && left >= 2 && (query.shape?.kind ?? "circle") === "circle") {
       parseCircle(query, args, i + 1);
       i += 2;
-    } else if (option === "BYBOX" && left >= 3 && query.shape?.kind !== "circle") {
+    } else if (option === "BYBOX" && left >= 3 && (query.shape?.kind ?? "box") === "box") {
       parseBox(query, args, i + 1);
       i += 3;
+    } else if (
+      option === "BYPOLYGON" &&
+      left >= 2 &&
+      (origin ?? query.shape?.kind ?? "polygon") === "polygon"
+    ) {
+      origin = "polygon";
+      i += 1 + 2 * parsePolygon(query, args, i + 1);
     } else throw new CommandError(SYNTAX_ERROR);
   }
   validate(query, args[0]!, isSearch, origin !== undefined);
@@ -118,4 +126,18 @@ function parseBox(query: GeoQuery, args: Arguments, at: number): void {
   if (width < 0 || height < 0) throw new CommandError("ERR height or width cannot be negative");
   query.unit = parseUnit(args[at + 2]!);
   query.shape = { kind: "box", width: width * query.unit, height: height * query.unit };
+}
+
+/** Returns the number of vertices. */
+function parsePolygon(query: GeoQuery, args: Arguments, at: number): number {
+  const count = parseCount(args[at]!);
+  if (count === undefined) throw new CommandError("ERR invalid number of vertices");
+  if (count < 3 || at + 2 * count >= args.length)
+    throw new CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+  const vertices = Array.from({ length: count }, (_, i) =>
+    parsePosition(args[at + 2 * i + 1]!, args[at + 2 * i + 2]!),
+  );
+  query.center = centerOf(vertices);
+  query.shape = { kind: "polygon", vertices };
+  return count;
 }

@@ -1,4 +1,4 @@
-/** The commands that find the members within a circle or a box. */
+/** The commands that find the members within a circle, a box or a polygon. */
 import { positionOfScore } from "../../data/geo/geohash.ts";
 import { searchArea } from "../../data/geo/search.ts";
 import { createSortedSet, openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
@@ -32,8 +32,11 @@ const UNIT = "(M | KM | FT | MI)";
 const SELECTION = "[ASC | DESC] [COUNT count:integer [ANY]]";
 const DETAILS = "[WITHCOORD] [WITHDIST] [WITHHASH]";
 const AREA =
-  "(FROMMEMBER member | FROMLONLAT longitude:double latitude:double) " +
-  `(BYRADIUS radius:double ${UNIT} | BYBOX width:double height:double ${UNIT})`;
+  "[FROMMEMBER member | FROMLONLAT longitude:double latitude:double] " +
+  `(BYRADIUS radius:double ${UNIT} | BYBOX width:double height:double ${UNIT} | ` +
+  "BYPOLYGON num-vertices:integer (longitude:double latitude:double) ...)";
+/** What the test of one edge of a polygon counts as work. */
+const EDGE_BYTES = 16;
 
 export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
   {
@@ -41,9 +44,9 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     arity: -7,
     flags: ["readonly"],
     keys: [READ],
-    summary: "Returns the members within a circle or a box.",
+    summary: "Returns the members within a circle, a box or a polygon.",
     syntax: `key ${AREA} ${SELECTION} ${DETAILS}`,
-    execute: search({ center: "option", mayStore: false }),
+    ...searchByOptions(false),
   },
   {
     name: "geosearchstore",
@@ -51,9 +54,9 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "OW", "update"), keyAt(2, "RO", "access")],
     alsoReads: true,
-    summary: "Stores the members within a circle or a box, and returns their number.",
+    summary: "Stores the members within a circle, a box or a polygon, and returns their number.",
     syntax: `destination:key source:key ${AREA} ${SELECTION} [STOREDIST]`,
-    execute: search({ center: "option", mayStore: true }),
+    ...searchByOptions(true),
   },
   ...radiusCommands("georadius", "position", "longitude:double latitude:double"),
   ...radiusCommands("georadiusbymember", "member", "member"),
@@ -90,6 +93,15 @@ function radiusCommands(name: string, center: GeoForm["center"], centerSyntax: s
   ];
 }
 
+function searchByOptions(mayStore: boolean): Pick<CollectionRow, "execute" | "featureFor"> {
+  const form: GeoForm = { center: "option", mayStore };
+  return {
+    featureFor: (args) =>
+      parseGeoQuery(args, form, undefined).shape?.kind === "polygon" ? "redis8" : undefined,
+    execute: search(form),
+  };
+}
+
 function search(form: GeoForm): Execute {
   return function* (transaction, args, reply) {
     const set = openSortedSet(transaction, args[sourceIndexOf(form)]!);
@@ -122,6 +134,7 @@ function* collect(set: SortedSet | undefined, query: GeoQuery, work: Work): Gene
   const results = new Heap<Result>((a, b) => order * (a.distance - b.distance) || a.index - b.index);
   if (set === undefined) return results;
   for (const match of searchArea(set, center!, shape!)) {
+    if (shape!.kind === "polygon") work.charge(EDGE_BYTES * shape!.vertices.length);
     if (match !== undefined) {
       const { member, score, distance } = match;
       work.hold(HELD_ITEM_BYTES + member.length);

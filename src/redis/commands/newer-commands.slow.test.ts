@@ -3,8 +3,13 @@ import { expect, test } from "bun:test";
 import { describeLikePeer } from "../../../test/support/server/random/like-redis.ts";
 import {
   conditionPipelines,
+  countPipelines,
   fieldExpiryPipelines,
   lastEntryPipelines,
+  polygonPipelines,
+  redis8StringPipelines,
+  referencePipelines,
+  valkey9Pipelines,
   valkeyPipelines,
 } from "../../../test/support/server/random/newer-commands.ts";
 import { peerNamed, startPeer } from "../../../test/support/server/redis-peers.ts";
@@ -15,13 +20,21 @@ describeLikePeer("Redis 8.8", "conditions", conditionPipelines);
 describeLikePeer("Valkey 9.1", "conditions", valkeyPipelines);
 describeLikePeer("Redis 8.8", "the last entries of streams", lastEntryPipelines);
 describeLikePeer("Redis 8.8", "expiring fields", fieldExpiryPipelines);
+describeLikePeer("Redis 8.8", "MSETEX, INCREX and BITOP", redis8StringPipelines);
+describeLikePeer("Redis 8.8", "AGGREGATE COUNT", countPipelines);
+describeLikePeer("Redis 8.8", "entries that groups refer to", referencePipelines());
+describeLikePeer("Valkey 9.1", "MSETEX and HSETEX", valkey9Pipelines);
+describeLikePeer("Valkey 9.1", "polygons", polygonPipelines);
 
 const start = serverPerTest();
 const program = peerNamed("Redis 8.8");
 
 test.skipIf(program === undefined)("COMMAND INFO describes them as Redis 8.8 does", async () => {
   await using redis = await startPeer(program!);
-  const names = ["delex", "digest", ...FIELD_EXPIRY_COMMANDS.map(({ name }) => name)];
+  const names = [
+    ..."delex digest increx msetex xackdel xdelex xnack".split(" "),
+    ...FIELD_EXPIRY_COMMANDS.map(({ name }) => name),
+  ];
   const infoAt = async (port: number): Promise<unknown> => {
     const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
     const info = await client.send("COMMAND", ["INFO", ...names]);

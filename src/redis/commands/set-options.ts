@@ -13,20 +13,22 @@ export interface SetOptions extends ExpiryChange {
   readonly returnsOld: boolean;
 }
 
-/** Reads the options of `SET key value`. Like Redis, it checks the syntax before the time. */
+/** Reads the options of SET, or those of MSETEX from the index `first` on. Like Redis, it checks the syntax before the time. */
 export function parseSetOptions(
   args: Arguments,
   clock: Pick<Clock, "wallMs">,
+  command: "set" | "msetex" = "set",
+  first = 3,
 ): SetOptions | { readonly error: string } {
   let condition: PutCondition = "always";
   let valueCondition: ValueCondition | undefined;
   let returnsOld = false;
   let expiry: Unit | "KEEPTTL" | undefined;
   let time: Uint8Array | undefined;
-  for (let i = 3; i < args.length; i++) {
+  for (let i = first; i < args.length; i++) {
     const option = optionName(args[i]!);
     const comparison = conditionOption(args[i]!);
-    if (comparison !== undefined) {
+    if (comparison !== undefined && command === "set") {
       const isOnly = condition === "always" && (valueCondition?.option ?? comparison) === comparison;
       if (!isOnly || i + 1 === args.length) return { error: SYNTAX_ERROR };
       valueCondition = { option: comparison, operand: args[++i]! };
@@ -34,7 +36,7 @@ export function parseSetOptions(
       const wanted = option === "NX" ? "ifAbsent" : "ifPresent";
       if (condition !== "always" && condition !== wanted) return { error: SYNTAX_ERROR };
       condition = wanted;
-    } else if (option === "GET") {
+    } else if (option === "GET" && command === "set") {
       returnsOld = true;
     } else if (option === "KEEPTTL") {
       if (time !== undefined) return { error: SYNTAX_ERROR };
@@ -52,7 +54,7 @@ export function parseSetOptions(
       ? CLEAR
       : expiry === "KEEPTTL"
         ? KEEP
-        : parseTime(expiry, time!, "positive", "set", clock);
+        : parseTime(expiry, time!, "positive", command, clock);
   return "error" in change
     ? change
     : { condition, valueCondition, returnsOld, expiry: change.expiry, expiryMs: change.expiryMs };

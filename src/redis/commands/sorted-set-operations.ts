@@ -1,4 +1,5 @@
 /** Intersections, unions and differences of sorted sets. */
+import type { FeatureName } from "../../../protocol/features.ts";
 import { sharedOpener } from "../../data/shared-opener.ts";
 import { createSortedSet, type ScoredMember } from "../../data/sorted-set.ts";
 import {
@@ -32,6 +33,7 @@ interface NamedScore {
 const SUM: Aggregate = (total, score) => zeroIfNaN(total + score);
 const AGGREGATES = new Map<string, Aggregate>([
   ["SUM", SUM],
+  ["COUNT", SUM],
   // biome-ignore lint/complexity/useMathMinMax: a weighted score that is NaN must be ignored
   ["MIN", (total, score) => (score < total ? score : total)],
   // biome-ignore lint/complexity/useMathMinMax: the same
@@ -68,13 +70,14 @@ function operation(
   result: string,
 ): CollectionRow[] {
   const options: readonly Option[] = isWeighted ? ["WEIGHTS", "AGGREGATE"] : [];
-  const syntax = `numkeys:integer key ...${isWeighted ? " [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)]" : ""}`;
+  const syntax = `numkeys:integer key ...${isWeighted ? " [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX | COUNT)]" : ""}`;
   return [
     {
       name,
       arity: -3,
       flags: ["readonly", "movablekeys"],
       keys: [keysCountedAt(1, "RO", "access")],
+      featureFor: (args) => featureOfOptions(args, 1),
       summary: `Returns ${result}.`,
       syntax: `${syntax} [WITHSCORES]`,
       execute: function* (transaction, args, reply) {
@@ -97,6 +100,7 @@ function operation(
       flags: ["write", "denyoom", "movablekeys"],
       keys: [keyAt(1, "OW", "update"), keysCountedAt(2, "RO", "access")],
       alsoReads: true,
+      featureFor: (args) => featureOfOptions(args, 2),
       summary: `Stores ${result}, and returns their number.`,
       syntax: `destination:key ${syntax}`,
       execute: function* (transaction, args, reply) {
@@ -109,6 +113,12 @@ function operation(
       },
     },
   ];
+}
+
+/** `at`: the index of the number of keys. */
+function featureOfOptions(args: Arguments, at: number): FeatureName | undefined {
+  const options = args.slice(at + 1 + integer(args[at]!));
+  return options.some((option) => optionName(option) === "COUNT") ? "redis8" : undefined;
 }
 
 function* drain(heap: Heap<NamedScore>): Generator<ScoredMember, void> {
@@ -126,8 +136,11 @@ function parseOperation(transaction: Transaction, args: Arguments, at: number, a
   const end = at + 1 + count;
   if (end > args.length) throw new CommandError(SYNTAX_ERROR);
   const open = sharedOpener(transaction.work, count, (key) => openMembers(transaction, key));
-  const operands = args.slice(at + 1, end).map((key) => ({ members: open(key), weight: 1 }));
+  const operands = args
+    .slice(at + 1, end)
+    .map((key) => ({ members: open(key), weight: 1, ignoresScores: false }));
   let aggregate: Aggregate | undefined = SUM;
+  let ignoresScores = false;
   let withScores = false;
   let limit = 0;
   for (let i = end; i < args.length; i++) {
@@ -136,11 +149,15 @@ function parseOperation(transaction: Transaction, args: Arguments, at: number, a
     if (option === "WITHSCORES") withScores = true;
     else if (option === "WEIGHTS" && left >= count) {
       for (const operand of operands) operand.weight = double(args[++i]!, "ERR weight value is not a float");
-    } else if (option === "AGGREGATE" && left > 0) aggregate = AGGREGATES.get(optionName(args[++i]!));
-    else if (option === "LIMIT" && left > 0)
+    } else if (option === "AGGREGATE" && left > 0) {
+      const name = optionName(args[++i]!);
+      aggregate = AGGREGATES.get(name);
+      ignoresScores = name === "COUNT";
+    } else if (option === "LIMIT" && left > 0)
       limit = integerFrom(0, args[++i]!, "ERR LIMIT can't be negative");
     else throw new CommandError(SYNTAX_ERROR);
     if (aggregate === undefined) throw new CommandError(SYNTAX_ERROR);
   }
+  for (const operand of operands) operand.ignoresScores = ignoresScores;
   return { operands, aggregate, withScores, limit };
 }

@@ -9,7 +9,6 @@ import type { Reply } from "../reply.ts";
 import { collectionCommands, integerFrom } from "./collection-parts.ts";
 import {
   actAsConsumer,
-  counter,
   DELIVERED_BYTES_MAX,
   exactId,
   existingGroup,
@@ -102,7 +101,7 @@ function parseClaimOptions(args: Arguments, from: number, claim: Claim): StreamI
     else if (option === "JUSTID") claim.isJustId = true;
     else if (hasValue && option === "IDLE") claim.deliveredMs = claim.wallMs - value();
     else if (hasValue && option === "TIME") claim.deliveredMs = value();
-    else if (hasValue && option === "RETRYCOUNT") claim.deliveries = counter(value());
+    else if (hasValue && option === "RETRYCOUNT") claim.deliveries = value();
     else if (hasValue && option === "LASTID") lastId = exactId(args[++i]!);
     else throw new CommandError(`ERR Unrecognized XCLAIM option '${shownText(args[i]!)}'`);
   }

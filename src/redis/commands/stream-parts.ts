@@ -19,6 +19,18 @@ const SEEN_INTERVAL_MS = 1000;
 
 const shownName = (name: Uint8Array): string => shownText(name, 1024);
 
+/**
+ * What happens to an entry that a consumer group has not acknowledged. KEEPREF, the default, removes it and leaves it pending. DELREF
+ * also ends that. ACKED keeps the entry.
+ */
+export type Policy = "KEEPREF" | "DELREF" | "ACKED";
+export const POLICY_SYNTAX = "[KEEPREF | DELREF | ACKED]";
+export const IDS_SYNTAX = "(IDS numids:integer id ...)";
+
+export function isPolicy(option: string): option is Policy {
+  return option === "KEEPREF" || option === "DELREF" || option === "ACKED";
+}
+
 /** Whether an argument consists of one character. */
 export function isSymbol(argument: Uint8Array, symbol: string): boolean {
   return argument.length === 1 && argument[0] === symbol.charCodeAt(0);

@@ -88,7 +88,8 @@ function* list(transaction: Transaction, args: Arguments, reply: Reply): Steps {
     reply.arrayHeader(4);
     writeId(reply, id);
     reply.bulk(owner);
-    reply.integer(Math.max(0, wallMs - deliveredMs));
+    // XNACK has released an entry without an owner and a time.
+    reply.integer(owner.length === 0 && deliveredMs === 0 ? -1 : Math.max(0, wallMs - deliveredMs));
     yield reply.integer(deliveries);
   }
 }

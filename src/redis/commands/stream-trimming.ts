@@ -1,9 +1,10 @@
 /** The options of XADD and XTRIM. */
 import type { StreamId } from "../../data/stream/id.ts";
+import { trimUnreferenced, trimWithReferences } from "../../data/stream/references.ts";
 import type { Stream } from "../../data/stream/stream.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
-import { exactId, isSymbol } from "./stream-parts.ts";
+import { exactId, isPolicy, isSymbol, type Policy } from "./stream-parts.ts";
 
 export interface TrimOptions {
   /** MAXLEN, or the id of MINID. */
@@ -11,6 +12,7 @@ export interface TrimOptions {
   isApproximate: boolean;
   /** The most entries to remove; 0: any number. */
   limit: number | undefined;
+  policy: Policy | undefined;
   /** The rest belongs to XADD. */
   createsStream: boolean;
   /** `undefined`: the argument is `*`. */
@@ -28,6 +30,7 @@ export function parseTrimming(args: Arguments, isAdd: boolean): TrimOptions {
     threshold: undefined,
     isApproximate: false,
     limit: undefined,
+    policy: undefined,
     createsStream: true,
     id: undefined,
     picksSequence: true,
@@ -46,6 +49,7 @@ export function parseTrimming(args: Arguments, isAdd: boolean): TrimOptions {
       }
       options.threshold = option === "MINID" ? exactId(args[++i]!) : nonNegative(args[++i]!, option);
     } else if (hasValue && option === "LIMIT") options.limit = nonNegative(args[++i]!, option);
+    else if (options.policy === undefined && isPolicy(option)) options.policy = option;
     else if (!isAdd) throw new CommandError(SYNTAX_ERROR);
     else if (option === "NOMKSTREAM") options.createsStream = false;
     else {
@@ -68,7 +72,7 @@ export function parseTrimming(args: Arguments, isAdd: boolean): TrimOptions {
 /** Returns the number of removed entries. */
 export function trim(
   stream: Stream,
-  { threshold, isApproximate, limit = APPROXIMATE_LIMIT }: TrimOptions,
+  { threshold, isApproximate, limit = APPROXIMATE_LIMIT, policy }: TrimOptions,
 ): number {
   if (threshold === undefined) return 0;
   const excess =
@@ -77,7 +81,12 @@ export function trim(
       : stream.entries.rankOf(threshold) - stream.span.from;
   if (excess <= 0) return 0;
   const count = isApproximate ? stream.approximateCount(excess, limit || excess) : excess;
-  if (count > 0) stream.trim(count);
+  if (count === 0) return 0;
+  // To reach MAXLEN, a later entry may take the place of one that must stay.
+  if (policy === "ACKED")
+    return trimUnreferenced(stream, count, typeof threshold === "number" ? stream.length : excess);
+  if (policy === "DELREF") trimWithReferences(stream, count);
+  else stream.trim(count);
   return count;
 }
 

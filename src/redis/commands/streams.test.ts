@@ -100,6 +100,24 @@ test("input beyond the limits is refused", async () => {
   expect(await redis("EXISTS s")).toBe("0");
 });
 
+test("ACKED trims around pending and unread entries, and DELREF also removes them from the groups", async () => {
+  const redis = await connect();
+  await redis(...additions(5000), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 4000 STREAMS s >");
+  const done = Array.from({ length: 4000 }, (_, i) => `1-${i}`).filter((_, i) => i % 1000 !== 7);
+  expect(await redis(`XACK s g ${done.join(" ")}`, "XTRIM s MAXLEN ~ 0 LIMIT 250 ACKED")).toBe("200");
+  expect(await redis("XTRIM s MAXLEN 0 ACKED", "XRANGE s - + COUNT 5")).toBe(
+    ["7", "1007", "2007", "3007", "4000"].map((n) => `1-${n} f v`).join(" "),
+  );
+  expect(await redis("XTRIM s MINID 1-2008 DELREF", "XPENDING s g")).toBe("1 1-3007 1-3007 c 1");
+});
+
+test("an entry that XNACK has released can be claimed at once", async () => {
+  const redis = await connect();
+  await redis(...additions(2), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");
+  expect(await redis("XNACK s g FATAL IDS 1 1-1", "XAUTOCLAIM s g d 3600000 0 JUSTID")).toBe("0-0 1-1");
+  expect(await redis("XPENDING s g - + 1 d")).toEndWith(` ${Number.MAX_SAFE_INTEGER}`);
+});
+
 test("all readers get an entry after `$`, but only one consumer of each group", async () => {
   const redis = await connect();
   await redis("XADD s 1 f old", "XGROUP CREATE s g $", "XGROUP CREATE s h $");

@@ -15,6 +15,7 @@ import {
   exactId,
   existingStream,
   NONDETERMINISTIC,
+  POLICY_SYNTAX,
   parseBound,
   writeEntries,
   writeId,
@@ -30,8 +31,9 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "update")],
     tips: NONDETERMINISTIC,
+    featureFor: (args) => parseTrimming(args, true).policy && "redis8",
     summary: "Appends an entry to a stream, and returns its id.",
-    syntax: `key [NOMKSTREAM] [${TRIMMING}] (* | id) (field value) ...`,
+    syntax: `key [NOMKSTREAM] ${POLICY_SYNTAX} [${TRIMMING}] (* | id) (field value) ...`,
     execute: add,
   },
   {
@@ -40,8 +42,9 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(1, "RW", "delete")],
     tips: NONDETERMINISTIC,
+    featureFor: (args) => parseTrimming(args, false).policy && "redis8",
     summary: "Removes the oldest entries of a stream, and returns their number.",
-    syntax: `key (${TRIMMING})`,
+    syntax: `key (${TRIMMING}) ${POLICY_SYNTAX}`,
     execute: (transaction, args, reply) => {
       const options = parseTrimming(args, false);
       const stream = Stream.open(transaction, args[1]!);

@@ -8,18 +8,18 @@ import type { KeyUse } from "../../security/permissions.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { CommandRow, Variant } from "../command.ts";
 import { CommandError, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
-import { keyAt, keysFrom } from "../key-specs.ts";
+import { keyAt, keysCountedAt, keysFrom } from "../key-specs.ts";
 import { type Reply, writeValue } from "../reply.ts";
 import { SHAPE, type Shape, writeResponse } from "../reply-shapes.ts";
 import type { Scope, Translation } from "../translation.ts";
 import { fanOut, writeOk } from "../translation.ts";
+import { integerFrom } from "./collection-parts.ts";
+import { UNITS_SYNTAX } from "./expiry-options.ts";
 import { parseSetOptions, type SetOptions } from "./set-options.ts";
 import { getString } from "./string-value.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
 
-const SET_SYNTAX =
-  `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [EX seconds:integer | PX milliseconds:integer | ` +
-  "EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time | KEEPTTL]";
+const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
 /** No native request carries a condition on the value together with the other options. An older leader replies with a syntax error. */
 const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
@@ -98,6 +98,17 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     translate: setMany,
   },
   {
+    name: "msetex",
+    arity: -4,
+    flags: ["write", "denyoom", "movablekeys"],
+    keys: [{ ...keysCountedAt(1, "OW", "update"), step: 2 }],
+    tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
+    feature: "redis8",
+    summary: "Sets the values of keys with one expiry time. Returns 0 if NX or XX prevents that.",
+    syntax: `numkeys:integer (key value) ... [NX | XX] [${UNITS_SYNTAX} | KEEPTTL]`,
+    execute: setManyAndExpire,
+  },
+  {
     name: "strlen",
     arity: 2,
     flags: ["readonly", "fast"],
@@ -170,6 +181,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
 
 /** An MSET starts another batch for a shard once the last one has this many bytes of keys and values. */
 const BATCH_BYTES = 4 * 1024 * 1024;
+const BAD_KEY_COUNT = "ERR invalid numkeys value";
 const INT64_MIN = -(1n << 63n);
 
 /** With GET, the client learns the old value, and with a condition on the value something about it. */
@@ -295,6 +307,24 @@ function setMany(args: Arguments, scope: Scope): Translation {
     (batch) => ({ kind: "batch", stamp: NO_SESSION, entries: batch }),
     writeOk,
   );
+}
+
+function setManyAndExpire(transaction: Transaction, args: Arguments, reply: Reply, { node }: Scope): void {
+  const count = integerFrom(1, args[1]!, BAD_KEY_COUNT);
+  if (count >= 2 ** 31) throw new CommandError(BAD_KEY_COUNT);
+  const end = 2 + 2 * count;
+  if (end > args.length) throw new CommandError("ERR wrong number of key-value pairs");
+  const options = parseSetOptions(args, node.clock, "msetex", end);
+  if ("error" in options) throw new CommandError(options.error);
+  for (let i = 2; i < end && options.condition !== "always"; i += 2) {
+    if (options.condition !== (transaction.get(args[i]!) === undefined ? "ifPresent" : "ifAbsent")) continue;
+    reply.integer(0);
+    return;
+  }
+  const unconditional: SetOptions = { ...options, condition: "always" };
+  for (let i = 2; i < end; i += 2)
+    executePut(transaction, putWith(args.slice(i - 1, i + 2), unconditional).request);
+  reply.integer(1);
 }
 
 /** Entries that are set atomically: all of them if they share a slot, else those of each shard, up to the size of a batch. */

@@ -4,6 +4,7 @@ import { assert } from "../../../lib/assert.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
 import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
+import { INCREX } from "../../../redis/commands/bounded-increment.ts";
 import { COLLECTION_COMMANDS } from "../../../redis/commands/collection-commands.ts";
 import { CONDITIONAL_DELETE_COMMANDS } from "../../../redis/commands/conditional-deletes.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
@@ -39,7 +40,7 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands(
     "string",
     ["string"],
-    [...STRING_COMMANDS, ...SUBSTRING_COMMANDS, ...CONDITIONAL_DELETE_COMMANDS],
+    [...STRING_COMMANDS, ...SUBSTRING_COMMANDS, ...CONDITIONAL_DELETE_COMMANDS, INCREX],
   ),
   ...defineCommands("bitmap", ["bitmap"], [...BIT_COMMANDS, ...BITFIELD_COMMANDS]),
   ...defineCommands("hyperloglog", ["hyperloglog"], HYPERLOGLOG_COMMANDS),

@@ -9,6 +9,8 @@ import { HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "../../../../test/support/s
 import { GEO_SHAPES } from "../../../../test/support/server/random/geo.ts";
 import {
   conditionPipelines,
+  redis8StringPipelines,
+  referencePipelines,
   valkeyPipelines,
 } from "../../../../test/support/server/random/newer-commands.ts";
 import { SORT_SHAPES } from "../../../../test/support/server/random/sort.ts";
@@ -69,9 +71,13 @@ test("every command has a case", async () => {
   const cases = [...REDIS_CASES, ...OWN_CASES].map(([command]) => command.split(" ")[0]!);
   // The random commands on collections are compared with redis-server.
   const random = seededRandom(1);
-  const drawn = [streamPipelines(), conditionPipelines, valkeyPipelines].flatMap((next) =>
-    Array.from({ length: 200 }, () => next(random)).flat(),
-  );
+  const drawn = [
+    streamPipelines(),
+    conditionPipelines,
+    valkeyPipelines,
+    redis8StringPipelines,
+    referencePipelines(),
+  ].flatMap((next) => Array.from({ length: 200 }, () => next(random)).flat());
   const compared = [
     HASH_SHAPES,
     LIST_SHAPES,

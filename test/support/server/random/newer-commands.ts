@@ -3,8 +3,10 @@ import { xxh3 } from "../../../../src/lib/hash.ts";
 import type { Random } from "../../../../src/lib/prng.ts";
 import { collectionPipelines, count, keyOf } from "./collections.ts";
 import { FIELD_EXPIRY_SHAPES } from "./field-expiry.ts";
+import { POLYGON_SHAPES } from "./geo.ts";
 import { all, either, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 import type { Command } from "./pipeline.ts";
+import { COUNT_SHAPES, REDIS_STRING_SHAPES, referenceShapes, VALKEY_SHAPES } from "./redis8-commands.ts";
 
 const string = keyOf("string");
 const stream = keyOf("stream");
@@ -68,6 +70,16 @@ export const conditionPipelines = newerPipelines("string", REDIS_CONDITION_SHAPE
 export const valkeyPipelines = newerPipelines("string", VALKEY_CONDITION_SHAPES, isSameInValkey);
 export const fieldExpiryPipelines = newerPipelines("hash", FIELD_EXPIRY_SHAPES);
 export const lastEntryPipelines = newerPipelines("stream", LAST_ENTRY_SHAPES);
+export const redis8StringPipelines = newerPipelines("string", REDIS_STRING_SHAPES);
+export const countPipelines = newerPipelines("zset", COUNT_SHAPES);
+export const referencePipelines = () => newerPipelines("stream", referenceShapes(), ignoresEmptyName);
+export const valkey9Pipelines = pipelinesWithoutMistakes(VALKEY_SHAPES);
+export const polygonPipelines = pipelinesWithoutMistakes(POLYGON_SHAPES);
+
+/** In Flotilla, the consumer with the empty name has the entries that XNACK has released. */
+function ignoresEmptyName(command: Command): boolean {
+  return !command.includes("XPENDING") || !command.includes("");
+}
 
 /** Redis 8.8 sends both the old value and an error for a SET with GET and a digest of the wrong length. */
 function hasOneReply(command: Command): boolean {
@@ -79,6 +91,15 @@ function hasOneReply(command: Command): boolean {
 function isSameInValkey(command: Command): boolean {
   if (command[0] === "EVAL") return command[3] === "DELIFEQ" && command.length === 6;
   return command[0] !== "EXPIREAT" && command.filter((word) => /^(ifeq|nx)$/i.test(word)).length < 2;
+}
+
+/** For Valkey, which words many errors differently from Redis. */
+function pipelinesWithoutMistakes(shapes: readonly Shape[]): (random: Random) => readonly Command[] {
+  const next = either(...shapes.map(([name, ...parts]) => all(word(name), ...parts)));
+  return (random) => {
+    const commands = Array.from({ length: 1 + random.below(8) }, () => next(random));
+    return random.below(6) === 0 ? [["MULTI"], ...commands, ["EXEC"]] : commands;
+  };
 }
 
 /** Without BITCOUNT, which checks its key before its arguments in Redis 7.2 and in Flotilla, but not in later versions. */

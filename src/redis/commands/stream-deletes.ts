@@ -1,0 +1,98 @@
+/** XDELEX and XACKDEL of Redis 8.2, which delete entries with regard to consumer groups. */
+import { Group } from "../../data/stream/group.ts";
+import type { StreamId } from "../../data/stream/id.ts";
+import { isReferenced } from "../../data/stream/references.ts";
+import { Stream } from "../../data/stream/stream.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { collectionCommands, integerFrom } from "./collection-parts.ts";
+import { exactId, IDS_SYNTAX, isPolicy, openGroup, POLICY_SYNTAX, type Policy } from "./stream-parts.ts";
+
+interface Deletion {
+  readonly policy: Policy | undefined;
+  readonly ids: Arguments;
+}
+
+/** The replies for an id. */
+const MISSING = -1;
+const DELETED = 1;
+const REFERENCED = 2;
+
+export const STREAM_DELETE_COMMANDS = collectionCommands("stream", "stream", [
+  {
+    name: "xdelex",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "delete")],
+    feature: "redis8",
+    summary:
+      "Removes entries from a stream. Returns 1 for each, -1 if it is missing, or 2 if ACKED keeps it.",
+    syntax: `key ${POLICY_SYNTAX} ${IDS_SYNTAX}`,
+    execute: (transaction, args, reply) =>
+      deleteEntries(reply, Stream.open(transaction, args[1]!), parseDeletion(args, 2)),
+  },
+  {
+    name: "xackdel",
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "update", "delete")],
+    feature: "redis8",
+    summary: "Acknowledges pending entries for a consumer group, and removes them like XDELEX.",
+    syntax: `key group ${POLICY_SYNTAX} ${IDS_SYNTAX}`,
+    execute: (transaction, args, reply) => {
+      const group = openGroup(transaction, args[1]!, args[2]!);
+      deleteEntries(reply, group?.stream, parseDeletion(args, 3), group);
+    },
+  },
+]);
+
+function parseDeletion(args: Arguments, first: number): Deletion {
+  let policy: Policy | undefined;
+  let ids: Arguments | undefined;
+  for (let i = first; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (policy === undefined && isPolicy(option)) policy = option;
+    else if (option === "IDS" && i + 1 < args.length) {
+      const count = integerFrom(1, args[++i]!, "ERR Number of IDs must be a positive integer");
+      if (i + count >= args.length)
+        throw new CommandError("ERR The `numids` parameter must match the number of arguments");
+      ids = args.slice(i + 1, i + 1 + count);
+      i += count;
+    } else throw new CommandError(SYNTAX_ERROR);
+  }
+  if (ids === undefined) throw new CommandError("ERR IDS option is required");
+  return { policy, ids };
+}
+
+/** With `owner`, only the entries that are pending in that group are affected, and it acknowledges them first. */
+function deleteEntries(
+  reply: Reply,
+  stream: Stream | undefined,
+  { policy, ids }: Deletion,
+  owner?: Group,
+): void {
+  if (stream === undefined) {
+    reply.arrayHeader(ids.length);
+    for (const _ of ids) reply.integer(MISSING);
+    return;
+  }
+  const { length } = stream;
+  const groups = policy === "ACKED" || policy === "DELREF" ? [...Group.all(stream)] : [];
+  let acknowledged = 0;
+  const acknowledge = (group: Group, id: StreamId): boolean => group.acknowledge(id) && ++acknowledged > 0;
+  const outcomes = ids
+    .map((id) => exactId(id))
+    .map((id) => {
+      if (owner !== undefined && !acknowledge(owner, id)) return MISSING;
+      if (policy === "ACKED" && isReferenced(groups, id)) return REFERENCED;
+      if (policy === "DELREF") for (const group of groups) acknowledge(group, id);
+      return stream.delete(id) || owner !== undefined ? DELETED : MISSING;
+    });
+  if (stream.length < length) stream.save("xdel");
+  else if (acknowledged > 0) stream.save(NO_EVENT);
+  reply.arrayHeader(outcomes.length);
+  for (const outcome of outcomes) reply.integer(outcome);
+}
