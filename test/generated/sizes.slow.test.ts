@@ -72,14 +72,20 @@ describe.each(PATHS)("%s", (path, wrap) => {
     for (const sample of samples.filter(({ command }) => command.name !== "memory|usage")) {
       for (const position of sample.keyUses.keys()) {
         const run = async (key: Buffer) => {
-          const replies = await redis.pipeline([
+          const commands = [
             ...[key, "other"].flatMap((each) => createKey(sample.type, each, "7")),
             ...wrap(withKey(sample, position, key)),
+          ];
+          const replies = await redis.pipeline([
+            ...commands,
             ...[key, "other"].flatMap((each) => readKey(sample.type, each)),
             ["DEL", key, "other"],
           ]);
           const name = `$${key.length}\r\n${key.toString("latin1")}`;
-          return replies.map((reply) => withoutClock(reply.split(name).join("the key")));
+          // The contents never name the key, but may have an empty name of a consumer.
+          return replies.map((reply, i) =>
+            withoutClock(i < commands.length ? reply.split(name).join("the key") : reply),
+          );
         };
         const expected = await run(Buffer.from("ordinary"));
         for (const key of LEGAL_KEYS)
