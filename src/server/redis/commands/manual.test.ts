@@ -21,9 +21,8 @@ function namesIn(heading: string): string[] {
   return [...cells.matchAll(/`([A-Z][A-Z -]*[A-Z])[^`]*`/g)].map((match) => match[1]!);
 }
 
-test("the additional commands exist", () => {
-  const conditions = ["IFEQ", "IFNE", "IFDEQ", "IFDNE"];
-  expect(namesIn("Additional commands").filter((name) => !working.includes(name))).toEqual(conditions);
+test.each(["Newer commands", "Additional commands"])("the commands of the section %p exist", (heading) => {
+  expect(namesIn(heading).filter((name) => !working.includes(name))).toEqual([]);
 });
 
 test("none of the missing commands works", () => {
