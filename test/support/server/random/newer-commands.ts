@@ -68,7 +68,7 @@ const LAST_ENTRY_SHAPES: readonly Shape[] = [
 
 export const conditionPipelines = newerPipelines("string", REDIS_CONDITION_SHAPES, hasOneReply);
 export const valkeyPipelines = newerPipelines("string", VALKEY_CONDITION_SHAPES, isSameInValkey);
-export const fieldExpiryPipelines = newerPipelines("hash", FIELD_EXPIRY_SHAPES);
+export const fieldExpiryPipelines = newerPipelines("hash", FIELD_EXPIRY_SHAPES, lacksValkeyOption);
 export const lastEntryPipelines = newerPipelines("stream", LAST_ENTRY_SHAPES);
 export const redis8StringPipelines = newerPipelines("string", REDIS_STRING_SHAPES);
 export const countPipelines = newerPipelines("zset", COUNT_SHAPES);
@@ -79,6 +79,11 @@ export const polygonPipelines = pipelinesWithoutMistakes(POLYGON_SHAPES);
 /** In Flotilla, the consumer with the empty name has the entries that XNACK has released. */
 function ignoresEmptyName(command: Command): boolean {
   return !command.includes("XPENDING") || !command.includes("");
+}
+
+/** A random mistake may add NX to HSETEX, which Valkey and Flotilla accept. */
+function lacksValkeyOption(command: Command): boolean {
+  return !command.includes("HSETEX") || !command.includes("NX");
 }
 
 /** Redis 8.8 sends both the old value and an error for a SET with GET and a digest of the wrong length. */
