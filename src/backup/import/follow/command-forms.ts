@@ -29,6 +29,8 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
       return args.length === 5 && upper(args[3]) === "PX"
         ? [wordsOf(...args.slice(0, 3), "PXAT", after(args[4]!))]
         : [args];
+    case "MSETEX":
+      return singleSets(args);
     case "EXPIRE":
     case "PEXPIRE":
       return args.length === 3
@@ -76,7 +78,7 @@ function withPlainTrimming(args: Words): Words {
     if (option === "LIMIT" || option === "IDMPAUTO") at += 2;
     else if (option === "IDMP") at += 3;
     else if (option === "KEEPREF") at++;
-    else if (option === "NOMKSTREAM") kept.push(args[at++]!);
+    else if (["NOMKSTREAM", "DELREF", "ACKED"].includes(option)) kept.push(args[at++]!);
     else if (option === "MAXLEN" || option === "MINID") {
       const end = at + (["=", "~"].includes(upper(args[at + 1])) ? 3 : 2);
       kept.push(...args.slice(at, end));
@@ -84,6 +86,16 @@ function withPlainTrimming(args: Words): Words {
     } else return kept.concat(args.slice(at));
   }
   return kept;
+}
+
+/** One SET for each key, so that any number of keys fits. The source has checked NX and XX, and only its last expiry option counts. */
+function singleSets(args: Words): readonly Words[] {
+  const end = Math.min(args.length, 2 + 2 * Number(upper(args[1])));
+  const expiry = args.slice(end).filter((word) => !["NX", "XX"].includes(upper(word)));
+  const last = expiry.slice(upper(expiry.at(-1)) === "KEEPTTL" ? -1 : -2);
+  const sets: Words[] = [];
+  for (let at = 2; at < end; at += 2) sets.push(wordsOf("SET", ...args.slice(at, at + 2), ...last));
+  return sets;
 }
 
 function divided(name: string, args: Words): readonly Words[] {
