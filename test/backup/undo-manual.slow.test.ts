@@ -1,4 +1,5 @@
 /** Follows "Undo a mistake" in `docs/backup.md` on a terminal, in the shell that `docs/security.md` sets up. */
+
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,57 +11,13 @@ import { untilCurrent } from "../support/followed-backup.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { commandsOf, isShown, type ShownCommand } from "../support/shell-session.ts";
+import { onTerminal, PASSWORD, type Running } from "../support/terminal-session.ts";
 
 const WAIT_MS = 30_000;
-const PASSWORD = "a long password";
 const KEYS = 5000;
-const PROGRAM = `flotilla() { exec ${process.execPath} ${join(ROOT, "src/bin/flotilla.ts")} "$@"; }`;
 const [LIST, RESTORE] = [
   ...readFileSync(join(ROOT, "docs/backup.md"), "utf8").matchAll(/^```console\n(.*?)^```$/gms),
 ].flatMap(([, block]) => commandsOf(block!)) as [ShownCommand, ShownCommand];
-
-interface Running extends AsyncDisposable {
-  /** The exit code, and what the terminal has shown. */
-  readonly ended: Promise<{ readonly code: number; readonly shown: string }>;
-}
-
-/** Types the password whenever it is asked for, and `answer` after any other question. */
-function onTerminal(script: string, cwd: string, answer: string): Running {
-  let shown = "";
-  let answered = 0;
-  const closed = Promise.withResolvers<void>();
-  const child = Bun.spawn(["bash", "-c", `${PROGRAM}\n${script}`], {
-    cwd,
-    env: { PATH: process.env.PATH, HOME: cwd },
-    terminal: {
-      cols: 200,
-      data(terminal, bytes) {
-        shown += Buffer.from(bytes).toString();
-        const questions = shown.match(/password of \w+: |again: |\(y\/N\) /g) ?? [];
-        for (; answered < questions.length; answered++)
-          terminal.write(`${questions[answered]!.includes("y/N") ? answer : PASSWORD}\r`);
-      },
-      exit: () => closed.resolve(),
-    },
-  });
-  const ended = Promise.all([child.exited, closed.promise]).then(([code]) => {
-    child.terminal!.close();
-    // A line of progress ends with a carriage return, and is overwritten.
-    return {
-      code,
-      shown: Bun.stripANSI(shown)
-        .replaceAll(/\r+\n/g, "\n")
-        .replaceAll(/^[^\n]*\r/gm, ""),
-    };
-  });
-  return {
-    ended,
-    [Symbol.asyncDispose]: async () => {
-      child.kill("SIGKILL");
-      await ended;
-    },
-  };
-}
 
 test("the manual's steps undo a deletion in a secure cluster", async () => {
   using store = new TestStore();
