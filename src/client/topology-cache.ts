@@ -48,17 +48,17 @@ export class TopologyCache {
 
   /** Whether the cluster may hold collections. Only then do all nodes understand a scan with types. */
   get hasCollections(): boolean {
-    return (this.#topology?.featureLevel ?? 0) >= levelOf("collections").level;
+    return this.isActive("collections");
   }
 
   /** Whether the cluster runs atomic requests across groups. */
   get hasCoordinator(): boolean {
-    return (this.#topology?.featureLevel ?? 0) >= levelOf("coordinator").level;
+    return this.isActive("coordinator");
   }
 
   /** Whether the fields of hashes may have deadlines. */
   get hasFieldExpiry(): boolean {
-    return (this.#topology?.featureLevel ?? 0) >= levelOf("fieldExpiry").level;
+    return this.isActive("fieldExpiry");
   }
 
   isActive(feature: FeatureName): boolean {

@@ -186,12 +186,12 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
-    transaction.isReadOnlyCopy = this.#machine.data.importKind === "readOnly";
     if (roomBytes > 0) transaction.roomBytes = roomBytes;
     else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;
     let bytes = 0;
     try {
+      transaction.isReadOnlyCopy = this.#machine.data.importKind === "readOnly";
       response =
         remembered ??
         refusal ??

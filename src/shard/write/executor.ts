@@ -181,8 +181,6 @@ export class Executor implements EntryBuilder {
     transaction.beginRequest(home, request, this.#revision + 1, this.#deps.layout);
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
-    transaction.isReadOnlyCopy =
-      request.kind !== "restoreData" && this.#deps.machine.data.importKind === "readOnly";
     const limited = this.#deps.limits?.of(request.keyspace);
     if (limited !== undefined) {
       transaction.roomBytes = limited.roomBytes;
@@ -190,6 +188,8 @@ export class Executor implements EntryBuilder {
     }
     let response: WriteResponse;
     try {
+      transaction.isReadOnlyCopy =
+        request.kind !== "restoreData" && this.#deps.machine.data.importKind === "readOnly";
       response =
         request.kind === "restoreData"
           ? this.#executeRestore(request, stamp, batch)
