@@ -5,22 +5,26 @@
  * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots and splits carry it, no client
  * can name it, and a restore leaves it out.
  */
-import { keyspaceId, type ShardId } from "../../../protocol/ids.ts";
+import { type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
-import { NO_EVENT } from "../../data/transaction.ts";
+import { type KeyEntry, NO_EVENT } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import type { GroupData } from "./group-data.ts";
 
 export const MARK_KEYSPACE = keyspaceId(KEYSPACE_ID_MAX);
 export const MARK_KEY = utf8("import");
 
-export function hasImportMark(data: Pick<GroupData, "get">, shard: ShardId): boolean {
+/** A group's data, or an overlay of it. */
+interface Keys {
+  get(shard: ShardId, keyspace: KeyspaceId, key: Uint8Array): KeyEntry | undefined;
+}
+
+export function hasImportMark(data: Keys, shard: ShardId): boolean {
   return data.get(shard, MARK_KEYSPACE, MARK_KEY) !== undefined;
 }
 
 /** The mark of a shard as text; empty if it has none. */
-export function importMarkOf(data: Pick<GroupData, "get">, shard: ShardId): string {
+export function importMarkOf(data: Keys, shard: ShardId): string {
   const value = data.get(shard, MARK_KEYSPACE, MARK_KEY)?.value;
   return value === undefined ? "" : fromUtf8(value);
 }

@@ -30,9 +30,9 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant("long-read-sees-resident-pages", DATA, "snapshot === undefined\n", "true\n"),
   mutant(
     "resident-pages-survive-a-raft-snapshot",
-    "src/shard/state/key-value-machine.ts",
-    "data.writeBack();",
-    "",
+    "src/shard/state/group-data.ts",
+    "this.writeBack();\n    this.counters.restore(counters);",
+    "this.counters.restore(counters);",
   ),
   mutant("copy-lacks-resident-pages", DATA, "this.writeBack();\n    const [, lt]", "const [, lt]"),
   mutant("resident-pages-survive-a-flush", DATA, "if (forgotten.length > 0) this.writeBack();", ""),

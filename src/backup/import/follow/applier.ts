@@ -26,7 +26,7 @@ import { isRestoring, piecesOfRestore } from "./value-commands.ts";
 
 const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUSHSLOT"];
 const START_AGAIN =
-  "The import cannot get past this command; to start again, run FLUSHALL and FUNCTION FLUSH on the cluster";
+  "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster";
 const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
 const TRANSFERS = ["RENAME", "COPY"];
 

@@ -427,13 +427,18 @@ function withoutNotes(info: unknown[]) {
 const DESCRIBED_DIFFERENTLY =
   /^(psubscribe|z(add|incrby|rangestore|(inter|union)(store)?)|geo(add|search.*|radius.*)|sort(_ro)?|x(add|trim|read(group)?))$/;
 
-/** The words of all options in an entry of COMMAND DOCS, sorted. */
+/** The words of all options in an entry of COMMAND DOCS, sorted, without newer ones. */
 function optionsOf(docs: unknown): string[] {
-  return (JSON.stringify(docs).match(/(?<="token":")\w+/g) ?? []).sort();
+  const words: string[] = JSON.stringify(docs).match(/(?<="token":")\w+/g) ?? [];
+  // COUNT is newer only as an aggregate.
+  const isNewer = (word: string) =>
+    NEWER_OPTIONS.includes(word) || (word === "COUNT" && words.includes("AGGREGATE"));
+  return words.filter((word) => !isNewer(word)).sort();
 }
 
 /** Options that Redis added after 7.2. */
-const NEWER_OPTIONS: readonly unknown[] = ["NOVALUES", "IFEQ", "IFNE", "IFDEQ", "IFDNE"];
+const NEWER_OPTIONS: readonly unknown[] =
+  "NOVALUES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON".split(" ");
 
 /** The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options. */
 function argumentsOf(docs: { arguments?: readonly Record<string, unknown>[] }): unknown {
