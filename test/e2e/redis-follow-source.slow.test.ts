@@ -247,3 +247,43 @@ test.skipIf(usualPeer === undefined)(
   },
   120_000,
 );
+
+test.skipIf(usualPeer === undefined)(
+  "an import that may not start again leaves the cluster writable",
+  async () => {
+    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS, "--repl-backlog-size", "16kb");
+    await run(redis.client, [["SET", "a", "1"]]);
+    {
+      await using follow = new FollowProcess(cluster(), redis.url);
+      await follow.says(/caught up/);
+    }
+    await run(redis.client, Array(100).fill(["SET", "large", "x".repeat(10_000)]));
+    await using again = new FollowProcess(cluster(), redis.url, "--read-only");
+    expect([await again.exitCode(), again.err]).toEqual([1, expect.stringContaining("Nothing was deleted")]);
+    expect(await ask(cluster().nodes[0]!.port, "SET", "own", "1")).toBe("+OK");
+  },
+  60_000,
+);
+
+test.skipIf(usualPeer === undefined)(
+  "a copy whose database was dropped is not complete",
+  async () => {
+    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
+    await run(redis.client, [
+      ["SET", "a", "1"],
+      ["SELECT", "1"],
+      ["SET", "b", "1"],
+    ]);
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await follow.says(/caught up/);
+    await cli(cluster().addresses(), "keyspace", "drop", "1", "--yes");
+    follow.process.kill("SIGINT");
+    expect([await follow.exitCode(), follow.err]).toEqual([1, expect.stringContaining("was dropped")]);
+    await using again = new FollowProcess(cluster(), redis.url);
+    expect([await again.exitCode(), again.err]).toEqual([
+      1,
+      expect.stringContaining("a part of the copy was deleted"),
+    ]);
+  },
+  60_000,
+);

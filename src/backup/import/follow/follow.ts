@@ -91,7 +91,7 @@ class Run {
     this.#job = { ...outer, signal: this.#stop.signal };
     this.#options = options;
     this.#result = result;
-    this.#target = new Target(this.#job, client, options.isReadOnly);
+    this.#target = new Target(this.#job, client);
     outer.signal.throwIfAborted();
     outer.signal.addEventListener("abort", this.#interrupted);
   }
@@ -143,6 +143,8 @@ class Run {
     await this.#applyStreams(source, applier);
     if (await source.haveSlotsMoved())
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
+    if (!(await target.hasAllDatabases()))
+      throw new JobError("REPLACED", "a database of the copy was dropped; run the command again");
     // A client may have flushed a shard that the last rounds did not write to.
     await target.saveEverywhere();
     target.state = { ...target.state!, phase: "complete" };
@@ -184,6 +186,10 @@ class Run {
     }
     await this.#attach(source, state.positions);
     this.#target.state = state;
+    if (this.#options.isReadOnly && !this.#target.isReadOnly) {
+      this.#target.isReadOnly = true;
+      await this.#target.saveEverywhere();
+    }
     this.#job.warn("continuing the import");
   }
 
@@ -236,6 +242,7 @@ class Run {
       database: streamDatabaseOf(files[primary]!),
     }));
     const state = { copy: job.env.random.below(2 ** 32), layout: source.layout, savedMs: 0, positions };
+    target.isReadOnly ||= this.#options.isReadOnly;
     await target.begin({ ...state, phase: "loading" });
     this.#result.keys = 0;
     for (const [primary, file] of files.entries()) {

@@ -14,6 +14,8 @@ export interface CopyState {
   /** Changes when hash slots of the source move. */
   readonly layout: string;
   readonly savedMs: number;
+  /** The ids of the databases that the copy uses, except database 0. Missing from marks of version 0.4.0. */
+  readonly keyspaces?: readonly number[];
   /** By primary: all writes before this position are applied. */
   readonly positions: readonly Position[];
 }

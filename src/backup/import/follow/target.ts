@@ -5,6 +5,7 @@
 
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
 import { READ_ONLY_VERSION } from "../../../../protocol/import-marks.ts";
+import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
 import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
@@ -77,6 +78,8 @@ const FAILED_COMMAND = /^ERR command (\d+) of the import failed: (.*)$/s;
 export class Target {
   /** What the next marks will say. */
   state: CopyState | undefined;
+  /** Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too. */
+  isReadOnly = false;
   readonly #job: Job;
   readonly #runner: RequestRunner;
   readonly #destinations: Destinations;
@@ -84,13 +87,12 @@ export class Target {
   readonly #databases = new Map<number, Database>();
   readonly #marks: readonly ShardMark[];
   readonly #run: string;
-  #isReadOnly: boolean;
+  /** See `CopyState.keyspaces`. */
+  #keyspaces = new Set<number>();
   #versions = 0;
   #warnedMs = 0;
 
-  /** `isReadOnly`: the marks make the cluster refuse other writes. They also do if an earlier run has asked for that. */
-  constructor(job: Job, client: Client, isReadOnly = false) {
-    this.#isReadOnly = isReadOnly;
+  constructor(job: Job, client: Client) {
     this.#job = job;
     this.#runner = Client.runnerOf(client);
     this.#destinations = new Destinations(job, client, false);
@@ -106,6 +108,8 @@ export class Target {
       const found = await this.#destinations.open(keyspaceOf(number));
       if (typeof found === "string") throw new JobError("NO_KEYSPACE", found);
       const { client, keys } = found;
+      for (const { id, name } of await this.#listKeyspaces())
+        if (name === found.name) this.#keyspaces.add(id);
       const isColocated = keys!.slotOf(utf8("a")) === keys!.slotOf(utf8("b"));
       const shardKeys = this.#default.shardKeys.slice(0, isColocated ? 1 : undefined);
       this.#databases.set(
@@ -117,7 +121,7 @@ export class Target {
   }
 
   async existingDatabases(): Promise<Database[]> {
-    const keyspaces = await retrying(this.#job, () => this.#default.client.listKeyspaces());
+    const keyspaces = await this.#listKeyspaces();
     const numbers = keyspaces.filter(({ name }) => isDatabase(name)).map(({ name }) => Number(name));
     return Promise.all([0, ...numbers].map((number) => this.database(number)));
   }
@@ -153,13 +157,24 @@ export class Target {
         if ((await this.#swap(this.#markOnly(key), mark, text)).kind === "applied") return found;
       }
     });
-    return copyOf(marks);
+    const found = copyOf(marks);
+    if (typeof found === "string" || found.state.phase === "complete") return found;
+    for (const id of marks.flatMap((mark) => mark?.state.keyspaces ?? [])) this.#keyspaces.add(id);
+    return (await this.hasAllDatabases()) ? found : "broken";
+  }
+
+  /** Whether no client has dropped a database of the copy. */
+  async hasAllDatabases(): Promise<boolean> {
+    return this.#keyspaces.isSubsetOf(new Set((await this.#listKeyspaces()).map(({ id }) => id)));
   }
 
   /** Begins a new copy: marks all shards, and deletes all keys and functions. */
   async begin(state: CopyState): Promise<void> {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
+    this.#keyspaces = this.#keyspaces.intersection(
+      new Set((await this.#listKeyspaces()).map(({ id }) => id)),
+    );
     await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
@@ -201,7 +216,8 @@ export class Target {
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.turn.then(async () => {
       this.#job.signal.throwIfAborted();
-      const state = { ...this.state!, savedMs: Math.round(this.#job.env.clock.wallMs()) };
+      const savedMs = Math.round(this.#job.env.clock.wallMs());
+      const state = { ...this.state!, savedMs, keyspaces: [...this.#keyspaces] };
       const applied = withRanges(beyond(state.positions, mark.applied), block.applied);
       const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));
       if (outcome.kind === "overtaken") throw overtaken();
@@ -217,6 +233,10 @@ export class Target {
     const outcome = await this.apply(block);
     if (outcome.kind === "refused") throw refusal(outcome.error);
     return outcome.replies;
+  }
+
+  #listKeyspaces(): Promise<readonly Keyspace[]> {
+    return retrying(this.#job, () => this.#default.client.listKeyspaces());
   }
 
   #databaseOf(client: Client, slotOfKey: (key: Uint8Array) => number, shardKeys: Words): Database {
@@ -243,8 +263,8 @@ export class Target {
     mark: ShardMark,
     text: string | undefined,
   ): Promise<Outcome> {
-    this.#isReadOnly ||= mark.version.startsWith(READ_ONLY_VERSION);
-    const prefix = this.#isReadOnly ? READ_ONLY_VERSION : "";
+    this.isReadOnly ||= mark.version.startsWith(READ_ONLY_VERSION);
+    const prefix = this.isReadOnly ? READ_ONLY_VERSION : "";
     const version = text === undefined ? "" : `${prefix}${this.#run}-${++this.#versions}`;
     const swap = [
       IMPORTMARK,
