@@ -63,7 +63,18 @@ async function waitOutPromise(services: Services, promiseMs: number): Promise<vo
 /** Asks a cluster to admit this node, if it neither belongs to one nor bootstraps one. */
 async function join(services: Services, identity: Identity, isStopping: () => boolean): Promise<Identity> {
   const { node, incarnation, seeds, initialMembers, metadata } = identity;
-  if (initialMembers.length > 0 || metadata.clusterId !== "") return identity;
+  if (initialMembers.length > 0 || metadata.clusterId !== "") {
+    const { replaces } = services.config;
+    if (
+      replaces &&
+      metadata.nodes[replaces]?.state === "member" &&
+      metadata.nodes[node]?.replaces !== replaces
+    )
+      services.env.log.warn(
+        `--replaces has no effect, because ${node} has already joined as an additional node. Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
+      );
+    return identity;
+  }
   const { hasProof } = services;
   if (services.config.joinToken !== undefined && !hasProof) {
     throw new StartError(

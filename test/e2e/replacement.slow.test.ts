@@ -74,10 +74,20 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     expect(cluster.node("n5").lines.join("\n")).toContain("will not split, because auto-split is off");
     expect(cluster.node("n5").lines.join("\n")).not.toContain("secret");
     await shows("status", "to use all 5 nodes");
-    expect(await run("auto-split", "on")).toMatchObject({
-      code: 1,
-      errors: expect.stringContaining("will split now"),
-    });
+    const refusal = { code: 1, errors: expect.stringContaining("will split") };
+    expect(await run("auto-split", "on")).toMatchObject(refusal);
+    const added = ["n4", "n5"].map((id) => cluster.node(id));
+    for (const node of added) await node.kill();
+    await shows("status", "splits: only on request (auto-split is off)");
+    await eventually(
+      "both count as down",
+      WAIT_MS,
+      async () => !(await run("status")).output.includes("to use all"),
+      POLL_MS,
+    );
+    expect(await run("auto-split", "on")).toMatchObject(refusal);
+    for (const node of added) await node.start();
+    await shows("status", "to use all 5 nodes");
 
     await run("replicas", "5");
     expect((await run("remove", "n5", "--wait")).errors).toContain("flotilla replicas 4");

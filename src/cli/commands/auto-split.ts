@@ -1,7 +1,9 @@
 /** The command that shows or changes whether Raft groups split by themselves. */
 
 import { levelOf } from "../../../protocol/features.ts";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { canReplace, costOfSplit } from "../../health/growth.ts";
+import { withoutReplaced } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
@@ -27,7 +29,8 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
   if (state !== undefined && state !== "on" && state !== "off")
     throw new UsageError("auto-split takes on or off.");
   return async ({ ask, client, warn }) => {
-    const { clusterId, featureLevel, splitting } = await client.status();
+    const status = await client.status();
+    const { clusterId, featureLevel, splitting } = status;
     if (clusterId === "") return refused("the cluster has not bootstrapped yet");
     const wasOn = splitting?.autoSplit ?? true;
     const isOn = state === undefined ? wasOn : state === "on";
@@ -36,8 +39,10 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
         const { level, since } = levelOf("replacements");
         return refused(`this needs feature level ${level}: upgrade all nodes to ${since} or later`);
       }
-      if (isOn && splitting?.reason === "turnedOff") {
-        warn(`warning: the cluster will split now, and groups never merge. ${costOfSplit(featureLevel)}`);
+      if (isOn && !wasOn && wouldSplit(status)) {
+        warn(
+          `warning: the cluster will split once its nodes run, and groups never merge. ${costOfSplit(featureLevel)}`,
+        );
         if (yes === undefined) {
           if (ask === undefined) return refused("nothing was changed; --yes turns it on anyway");
           if (!(await isConfirmed(ask, "Continue?"))) return DECLINED;
@@ -54,4 +59,13 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
       changed: isOn !== wasOn,
     });
   };
+}
+
+/** Members that are down count too, because the split would follow their return. */
+function wouldSplit({ nodes, redundancy, splitting }: ClusterStatus): boolean {
+  if (splitting?.reason !== "enoughGroups") return splitting?.reason === "turnedOff";
+  const members = withoutReplaced(nodes.filter(({ standing }) => standing === "member"));
+  const mayGrow =
+    members.length > (redundancy?.replicas ?? 0) && members.some(({ state }) => state !== "alive");
+  return mayGrow && !splitting.isPinned;
 }

@@ -211,7 +211,7 @@ export function placementInput(
   );
   return {
     version,
-    nodes: withReplacements(planned, nodes),
+    nodes: withReplacements(planned, nodes, currentSettings(metadata).replicas),
     shards: groupsOf(shards).map(({ shards: range, desiredVoters, desiredLearners, current, version }) => {
       return {
         range,
@@ -229,13 +229,18 @@ export function placementInput(
   };
 }
 
-/** Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is lost or leaving. */
-function withReplacements(nodes: readonly PlanNode[], facts: ClusterMetadata["nodes"]): PlanNode[] {
+/** Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is lost or leaving. Both do if nodes are missing. */
+function withReplacements(
+  nodes: readonly PlanNode[],
+  facts: ClusterMetadata["nodes"],
+  replicas: number,
+): PlanNode[] {
+  let spares = nodes.filter(isEligible).length - replicas;
   const successors = new Map<NodeId, NodeId>();
   for (const node of nodes) {
     const { replaces } = facts[node.id]!;
     const old = replaces && nodes.find(({ id }) => id === replaces);
-    if (!old) continue;
+    if (!old || (isEligible(node) && isEligible(old) && spares-- <= 0)) continue;
     if (isEligible(node)) successors.set(old.id, node.id);
     else if (isEligible(old)) successors.set(node.id, old.id);
   }

@@ -385,6 +385,9 @@ function faultOfState(
   }
   const unfinished = successor === "" ? undefined : unfinishedReplacement(nodes, node, successor);
   if (unfinished !== undefined) return unfinished;
+  // This would end two replacements with one removal, and the additional node would split the groups.
+  if (replacedBy(nodes, node) !== undefined && replacedBy(nodes, successor) !== undefined)
+    return unfinishedReplacement(nodes, replacedBy(nodes, successor));
   if (state === "member") return undefined;
   const hasOther = Object.keys(nodes).some((other) => other !== node && nodes[other]!.state === "member");
   return hasOther ? undefined : `${node} is the last member: no other node could take its data`;

@@ -178,3 +178,34 @@ test(
   },
   TEST_MS,
 );
+
+test(
+  "the old node holds replicas again if another one is lost before the replacement is complete",
+  async () => {
+    const { join, machine, pass, reaches } = await start(3);
+    await join("n4", "n3");
+    await reaches(["n1,n2,n4"]);
+    machine("n1").end("powerLost");
+    await pass(LOST_AFTER_MS);
+    await reaches(["n2,n3,n4"]);
+  },
+  TEST_MS,
+);
+
+test(
+  "one pending successor cannot replace another, because the remaining nodes would split",
+  async () => {
+    const { client, join, reaches, settle } = await start(3);
+    await join("n4", "n3");
+    await join("n5", "n2");
+    await reaches(["n1,n4,n5"]);
+    const refusal = await settle(
+      client.replaceNode("n4", "n5").then(
+        () => "done",
+        (error) => error.message,
+      ),
+    );
+    expect(refusal).toContain("n5 has joined to replace n2");
+  },
+  TEST_MS,
+);
