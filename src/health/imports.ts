@@ -1,9 +1,9 @@
 import type { ClusterStatus } from "../../protocol/messages.ts";
-import { duration } from "./figures.ts";
+import { ago, duration } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 
 /** A running import saves its position with each ping of its source, by default every ten seconds. */
-const IDLE_MS_MAX = 60_000;
+const IDLE_MS_MAX = 30_000;
 const REMEDY =
   "If it is not running, run it again, or end it and keep the keys with: flotilla import redis://<host> --detach";
 
@@ -16,7 +16,7 @@ export function* checkImport({ nodes }: ClusterStatus): Iterable<Finding> {
   const isStopped = imports.length > 0 && idleMs > IDLE_MS_MAX;
   const state = isStopped
     ? `has made no progress for ${duration(idleMs)}`
-    : "is running or was just interrupted";
+    : `is running or was just interrupted${imports.length > 0 ? ` (last progress ${ago(idleMs)})` : ""}`;
   const refusal = imports.some(({ isReadOnly }) => isReadOnly) ? "other writes are refused, and " : "";
   yield finding(
     isStopped || holdsExpiredKeys ? "warning" : "note",
