@@ -1,7 +1,7 @@
 /** XDELEX and XACKDEL of Redis 8.2, which delete entries with regard to consumer groups. */
-import { Group } from "../../data/stream/group.ts";
+import type { Group } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
-import { isReferenced } from "../../data/stream/references.ts";
+import { References } from "../../data/stream/references.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -80,15 +80,16 @@ function deleteEntries(
     return;
   }
   const { length } = stream;
-  const groups = policy === "ACKED" || policy === "DELREF" ? [...Group.all(stream)] : [];
+  const references =
+    policy === "ACKED" || policy === "DELREF" ? new References(stream, ids.length) : undefined;
   let acknowledged = 0;
   const acknowledge = (group: Group, id: StreamId): boolean => group.acknowledge(id) && ++acknowledged > 0;
   const outcomes = ids
     .map((id) => exactId(id))
     .map((id) => {
       if (owner !== undefined && !acknowledge(owner, id)) return MISSING;
-      if (policy === "ACKED" && isReferenced(groups, id)) return REFERENCED;
-      if (policy === "DELREF") for (const group of groups) acknowledge(group, id);
+      if (policy === "ACKED" && references!.has(id)) return REFERENCED;
+      if (policy === "DELREF") for (const group of references!.candidates(id)) acknowledge(group, id);
       return stream.delete(id) || owner !== undefined ? DELETED : MISSING;
     });
   if (stream.length < length) stream.save("xdel");

@@ -1,8 +1,13 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../test/support/eventually.ts";
+import { testSeed } from "../../../test/support/seed.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { Cursor } from "../../data/tree/cursor.ts";
+import { Path } from "../../data/tree/path.ts";
+import { seededRandom } from "../../lib/prng.ts";
 
+const SEED = testSeed(import.meta.file);
 const start = serverPerTest();
 
 /** Sends lines as one pipeline. Returns the last reply, without type bytes and lengths. */
@@ -109,6 +114,83 @@ test("ACKED trims around pending and unread entries, and DELREF also removes the
     ["7", "1007", "2007", "3007", "4000"].map((n) => `1-${n} f v`).join(" "),
   );
   expect(await redis("XTRIM s MINID 1-2008 DELREF", "XPENDING s g")).toBe("1 1-3007 1-3007 c 1");
+});
+
+const idsBelow = (count: number): string[] => Array.from({ length: count }, (_, i) => `1-${i}`);
+const groupsAt = (id: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `XGROUP CREATE s g${i} ${id}`);
+
+/** Counts the searches of trees and the steps of cursors. */
+async function workOf(redis: Connection, line: string) {
+  using byKey = spyOn(Path, "toKey");
+  using byRank = spyOn(Path, "toRank");
+  using next = spyOn(Cursor.prototype, "next");
+  const reply = await redis(line);
+  return {
+    reply,
+    searches: byKey.mock.calls.length + byRank.mock.calls.length,
+    steps: next.mock.calls.length,
+  };
+}
+
+test("trimming with ACKED does not search for each pending entry", async () => {
+  const redis = await connect();
+  await redis(...additions(10_000), "XGROUP CREATE s stalled 0", "XREADGROUP GROUP stalled c STREAMS s >");
+  await redis(...groupsAt("$", 10), "XACK s stalled 1-9000");
+  const skipped = await workOf(redis, "XTRIM s ACKED MAXLEN ~ 10 LIMIT 100");
+  expect(skipped.reply).toBe("1");
+  expect(skipped.searches + skipped.steps).toBeLessThan(2000);
+  await redis("XDEL s 1-9999");
+  const merged = await workOf(redis, "XTRIM s ACKED MAXLEN ~ 10 LIMIT 100");
+  expect(merged.reply).toBe("0");
+  expect(merged.searches).toBeLessThan(100);
+  expect(merged.steps).toBeLessThan(21_000);
+});
+
+test("ACKED trims exactly the entries between long runs of pending and deleted ones", async () => {
+  const random = seededRandom(SEED);
+  const redis = await connect();
+  const ids = idsBelow(1000);
+  for (let round = 0; round < 20; round++) {
+    await redis("DEL s", ...additions(ids.length), ...groupsAt("0", 2));
+    const pending = new Set<string>();
+    for (const [group, oneIn] of [
+      ["g0", 50],
+      ["g1", 1 + random.below(2)],
+    ] as const) {
+      const done = new Set(ids.filter(() => random.below(oneIn) === 0));
+      await redis(
+        `XREADGROUP GROUP ${group} c STREAMS s >`,
+        `XACK s ${group} 0-1 ${[...done].join(" ")}`.trim(),
+      );
+      for (const id of ids) if (!done.has(id)) pending.add(id);
+    }
+    const deleted = ids.slice(0, random.below(ids.length)).filter(() => random.below(50) === 0);
+    const entries = ids.filter((id) => !deleted.includes(id));
+    const excess = 1 + random.below(25);
+    const removed = entries.filter((id) => !pending.has(id)).slice(0, excess);
+    await redis(`XDEL s 0-1 ${deleted.join(" ")}`.trim(), `XTRIM s ACKED MAXLEN ${entries.length - excess}`);
+    expect((await redis("XRANGE s - +")).match(/1-\d+/g)).toEqual(
+      entries.filter((id) => !removed.includes(id)) as never,
+    );
+  }
+});
+
+test.each([
+  ["XDELEX s ACKED", "2"],
+  ["XDELEX s DELREF", "1"],
+  ["XACKDEL s all ACKED", "2"],
+  ["XACKDEL s all DELREF", "1"],
+])("%s does not search each group for each id", async (command, first) => {
+  const redis = await connect();
+  await redis(...additions(500), ...groupsAt("0", 100));
+  for (let i = 0; i < 100; i++)
+    await redis(`XREADGROUP GROUP g${i} c COUNT 1 STREAMS s >`, `XGROUP SETID s g${i} $`);
+  await redis("XGROUP CREATE s all 0", "XREADGROUP GROUP all c STREAMS s >");
+  if (command.startsWith("XDELEX")) await redis("XGROUP DESTROY s all");
+  const { reply, searches } = await workOf(redis, `${command} IDS 500 ${idsBelow(500).join(" ")}`);
+  expect(reply).toBe(first + " 1".repeat(499));
+  expect(searches).toBeLessThan(5000);
 });
 
 test("an entry that XNACK has released can be claimed at once", async () => {
