@@ -27,6 +27,8 @@ export interface GeoQuery {
   readonly flags: Set<Flag>;
 }
 
+/** A search compares each member near a polygon with all of its edges. */
+const VERTICES_MAX = 10_000;
 const FLAGS = ["WITHDIST", "WITHHASH", "WITHCOORD", "ANY"] as const;
 type Flag = (typeof FLAGS)[number] | "STOREDIST";
 
@@ -134,6 +136,10 @@ function parsePolygon(query: GeoQuery, args: Arguments, at: number): number {
   if (count === undefined) throw new CommandError("ERR invalid number of vertices");
   if (count < 3 || at + 2 * count >= args.length)
     throw new CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+  if (count > VERTICES_MAX)
+    throw new CommandError(
+      `ERR GEOSEARCH BYPOLYGON must have at most ${VERTICES_MAX} vertices; simplify the polygon`,
+    );
   const vertices = Array.from({ length: count }, (_, i) =>
     parsePosition(args[at + 2 * i + 1]!, args[at + 2 * i + 2]!),
   );
