@@ -47,6 +47,7 @@ const STREAMS = commandsOf(
   // With `MINID ~` and these options, Redis sends its replicas an id below the one that it has trimmed to.
   "XADD s DELREF MAXLEN ~ 80 LIMIT 1000 * f v",
   "XTRIM s DELREF MAXLEN ~ 1 LIMIT 10",
+  ...Array.from({ length: 25 }, (_, i) => `XADD trimmed:${Math.max(0, i - 2)} ACKED MINID 5 * f v`),
   "XCFGSET s IDMP-DURATION 1000",
   "XADD s ACKED IDMP producer 1 * f v",
   "XADD s IDMPAUTO producer * f v",
@@ -60,6 +61,8 @@ interface Source {
   /** What the source runs before the import begins, and after it has caught up. */
   readonly before: readonly Command[];
   readonly after: readonly Command[];
+  /** The number of streams for which the import warns of trimming. */
+  readonly warnings: number;
 }
 
 const SOURCES: Readonly<Record<string, Source>> = {
@@ -72,15 +75,17 @@ const SOURCES: Readonly<Record<string, Source>> = {
     ],
     before: [],
     after: [...MSETEX, ...STREAMS],
+    warnings: 20,
   },
   "Valkey 9.1": {
     families: [valkey9Pipelines, polygonPipelines],
     before: [library("first")],
     after: [...MSETEX, library("second")],
+    warnings: 0,
   },
 };
 
-for (const [name, { families, before, after }] of Object.entries(SOURCES)) {
+for (const [name, { families, before, after, warnings }] of Object.entries(SOURCES)) {
   const program = peerNamed(name);
   test.skipIf(program === undefined)(
     `the copy of ${name} has equal data`,
@@ -103,6 +108,8 @@ for (const [name, { families, before, after }] of Object.entries(SOURCES)) {
         async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
       );
       await follow.complete();
+      const named = follow.err.match(/on the key \S+ in database \d+ has MINID/g) ?? [];
+      expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
       for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
         expect(await client.call(...call)).toBe(await source.client.call(...call));
       // The comparison loads an export into Redis, which refuses such libraries.

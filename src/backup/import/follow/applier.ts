@@ -1,11 +1,13 @@
 /** Applies units to the target. The result is that of their order, and each is atomic if the target's limits allow it. */
 import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
 import { RdbError } from "../../../redis/rdb/value.ts";
 import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
+import { mayTrimLess } from "./command-forms.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
 import { missingOptions } from "./missing-commands.ts";
@@ -29,12 +31,15 @@ const START_AGAIN =
   "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster";
 const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
 const TRANSFERS = ["RENAME", "COPY"];
+const NAMED_STREAMS_MAX = 20;
 
 export class Applier {
   readonly #job: Job;
   readonly #target: Target;
   readonly #source: Source;
   readonly #applied: AppliedFilter;
+  /** The streams that a warning has named, each with its database. */
+  readonly #namedStreams = new Set<string>();
 
   constructor(job: Job, target: Target, source: Source, applied: readonly AppliedRange[]) {
     this.#job = job;
@@ -49,6 +54,7 @@ export class Applier {
     for (const whole of units) {
       const unit = this.#applied.remainderOf(whole);
       if (unit.writes.length === 0) continue;
+      for (const write of unit.writes) if (mayTrimLess(write)) this.#warnOfTrimming(write, unit.database);
       if (unit.kind === "keys") independent.push(unit);
       else {
         await this.#applyInLanes(independent.splice(0));
@@ -57,6 +63,17 @@ export class Applier {
       }
     }
     await this.#applyInLanes(independent);
+  }
+
+  #warnOfTrimming(write: Write, database: number): void {
+    const named = this.#namedStreams;
+    const stream = `${database} ${nameOfBytes(write.args[1]!)}`;
+    if (named.size === NAMED_STREAMS_MAX || named.has(stream)) return;
+    named.add(stream);
+    this.#job.warn(
+      `${describeWrite(write, database)} has MINID with ACKED or DELREF. If the program sent MINID ~, the copy may keep entries or pending ids that Redis removed; trim the stream again after the cut-over`,
+    );
+    if (named.size === NAMED_STREAMS_MAX) this.#job.warn("further streams with such trimming are not named");
   }
 
   async #applyInLanes(units: readonly Unit[]): Promise<void> {

@@ -1,7 +1,7 @@
 /** Converts the form in which a source propagates a command into commands that the target accepts, and that have the same effect later. */
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
-import { upper, type Words, wordsOf } from "./units.ts";
+import { upper, type Words, type Write, wordsOf } from "./units.ts";
 import { inPieces, restoring } from "./value-commands.ts";
 
 /** The commands that can be divided: the number of words before their items, and that of each item. */
@@ -14,6 +14,7 @@ const DIVISIBLE = new Map<string, readonly [head: number, step: number]>([
   ["MSET", [1, 2]],
 ]);
 const ZADD_OPTIONS = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+const TRIMMING_FLAGS = ["NOMKSTREAM", "DELREF", "ACKED"];
 const WHOLE_ARGUMENTS_MAX = 4000;
 const WHOLE_BYTES_MAX = 1024 * 1024;
 
@@ -62,6 +63,24 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
   }
 }
 
+/**
+ * Whether a result of `formsOf` may remove less than the source did. Redis 8.8 propagates `MINID ~` as `MINID =` with an id that, under
+ * ACKED or DELREF, may lie below the removed entries. A client's own `MINID =` looks the same.
+ */
+export function mayTrimLess({ name, args }: Pick<Write, "name" | "args">): boolean {
+  if (name !== "XADD" && name !== "XTRIM") return false;
+  let [hasMinId, hasPolicy] = [false, false];
+  for (let at = 2; at < args.length; at++) {
+    const option = upper(args[at]);
+    if (option === "MINID") {
+      hasMinId = true;
+      at += ["=", "~"].includes(upper(args[at + 1])) ? 2 : 1;
+    } else if (TRIMMING_FLAGS.includes(option)) hasPolicy ||= option !== "NOMKSTREAM";
+    else break;
+  }
+  return hasMinId && hasPolicy;
+}
+
 /** Reduces a deadline of Valkey as the reader of its snapshot does. */
 function withFieldDeadline(args: Words, at: number): Words {
   return args.toSpliced(at, 1, ...wordsOf(fieldDeadlineOf(Number(upper(args[at])))));
@@ -78,7 +97,7 @@ function withPlainTrimming(args: Words): Words {
     if (option === "LIMIT" || option === "IDMPAUTO") at += 2;
     else if (option === "IDMP") at += 3;
     else if (option === "KEEPREF") at++;
-    else if (["NOMKSTREAM", "DELREF", "ACKED"].includes(option)) kept.push(args[at++]!);
+    else if (TRIMMING_FLAGS.includes(option)) kept.push(args[at++]!);
     else if (option === "MAXLEN" || option === "MINID") {
       const end = at + (["=", "~"].includes(upper(args[at + 1])) ? 3 : 2);
       kept.push(...args.slice(at, end));
