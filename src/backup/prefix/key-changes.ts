@@ -31,6 +31,8 @@ export interface KeyChanges {
 /** An event has a row for each millisecond up to this many rows. Then it has one for each second, and beyond `ROWS_MAX` for longer periods. */
 const PREFIX_EXACT_ROWS_MAX = 10;
 const ROWS_MAX = 1000;
+/** The search for bursts needs short periods. With this many rows, those of a day last a second. */
+const BURST_SEARCH_ROWS_MAX = 100_000;
 const SECOND_MS = 1000;
 
 /** The changes that a restore from this backup can undo, the earliest first. Throws `JobError`. */
@@ -59,7 +61,10 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
         if (!byEvent.has(event))
           byEvent.set(
             event,
-            new EventRows(isExact ? ROWS_MAX : hasBursts(event) ? 0 : PREFIX_EXACT_ROWS_MAX),
+            new EventRows(
+              isExact ? ROWS_MAX : PREFIX_EXACT_ROWS_MAX,
+              hasBursts(event) ? BURST_SEARCH_ROWS_MAX : ROWS_MAX,
+            ),
           );
         byEvent.get(event)!.add({ event, key, timeMs, lastMs: timeMs, beforeMs: timeMs - 1, count: 1 });
       }
@@ -83,25 +88,35 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
       count: 1,
     }));
   const changes = [...byEvent].flatMap(([event, rows]) =>
-    hasBursts(event) ? joinBursts(rows.all()) : rows.all(),
+    hasBursts(event) ? withBursts(rows.all(), backup.fromMs) : rows.all(),
   );
   return [...changes, ...deletions].sort((a, b) => a.timeMs - b.timeMs);
+}
+
+/** A row for each burst, and the usual rows for the other deletes. */
+function withBursts(deletes: readonly KeyChanges[], fromMs: number): KeyChanges[] {
+  const { bursts, others } = joinBursts(deletes, fromMs, ROWS_MAX);
+  const rows = new EventRows(PREFIX_EXACT_ROWS_MAX, ROWS_MAX);
+  for (const row of others) rows.add(row);
+  return [...bursts, ...rows.all()];
 }
 
 /** The changes with one event. Each event has its own period, so that frequent writes do not blur the time of a rare deletion. */
 class EventRows {
   readonly #exactRowsMax: number;
+  readonly #rowsMax: number;
   #periodMs = 1;
   #rows = new Map<number, { -readonly [Field in keyof KeyChanges]: KeyChanges[Field] }>();
 
-  constructor(exactRowsMax: number) {
+  constructor(exactRowsMax: number, rowsMax: number) {
+    this.#rowsMax = rowsMax;
     this.#exactRowsMax = exactRowsMax;
   }
 
   /** Borrows the key. */
   add(changes: KeyChanges): void {
     this.#merge(changes);
-    while (this.#rows.size > (this.#periodMs === 1 ? this.#exactRowsMax : ROWS_MAX)) {
+    while (this.#rows.size > (this.#periodMs === 1 ? this.#exactRowsMax : this.#rowsMax)) {
       const rows = this.all();
       this.#rows = new Map();
       this.#periodMs = Math.max(SECOND_MS, 2 * this.#periodMs);
