@@ -53,20 +53,24 @@ export class ResumingLink {
   }
 
   async #reconnect(): Promise<void> {
-    const job = this.#job;
-    const endMs = job.env.clock.nowMs() + PATIENCE_MS;
-    job.warn(`lost the connection to ${this.link.name}; connecting again`);
-    for (;;) {
-      try {
-        const link = await this.#open();
-        this.link[Symbol.dispose]();
-        this.link = link;
-        return this.send(this.#unanswered.splice(0));
-      } catch (error) {
-        if (!isUnreachable(error) || job.env.clock.nowMs() >= endMs) throw error;
-      }
-      await waited(job, RECONNECT_DELAY_MS, job.signal);
-      job.signal.throwIfAborted();
+    this.#job.warn(`lost the connection to ${this.link.name}; connecting again`);
+    const link = await openPatiently(this.#job, this.#open);
+    this.link[Symbol.dispose]();
+    this.link = link;
+    this.send(this.#unanswered.splice(0));
+  }
+}
+
+/** Repeats `open` for a while if the server is unreachable. Use it only for a server that has answered before. */
+export async function openPatiently<Result>(job: Job, open: () => Promise<Result>): Promise<Result> {
+  const endMs = job.env.clock.nowMs() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await open();
+    } catch (error) {
+      if (!isUnreachable(error) || job.env.clock.nowMs() >= endMs) throw error;
     }
+    await waited(job, RECONNECT_DELAY_MS, job.signal);
+    job.signal.throwIfAborted();
   }
 }

@@ -181,6 +181,30 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(result).toContain("has restarted or failed over");
   });
 
+  test.each(["cut", "restart"])("a %s between two databases loses no key unnoticed", async (fault) => {
+    await using redis = await start();
+    await run(redis.client, [
+      ["SET", "k", "v"],
+      ["SELECT", "1"],
+      ["SET", "k", "v"],
+    ]);
+    await using empty = await start();
+    let proxy = await TcpProxy.listen(redis.port);
+    const { port } = proxy;
+    // The connections are those of the survey, of database 0 and of database 1.
+    proxy.replyFilter = () => (proxy.connections === 3 ? "cut" : "pass");
+    const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
+      if (fault === "cut" || proxy.connections !== 2) return;
+      // The scan of database 0 has ended if the server has seen its last command.
+      if (!(await redis.client.call("INFO", "commandstats")).includes("cmdstat_pexpiretime")) return;
+      await proxy.close();
+      proxy = await TcpProxy.listen(empty.port, "127.0.0.1", port);
+    });
+    await proxy.close();
+    if (fault === "cut") expect(result).toEqual(["1 k", "default k"]);
+    else expect(result).toContain("has restarted or failed over");
+  });
+
   test("a key whose reply always closes the connection ends the import", async () => {
     await using redis = await start("--rdbcompression", "no");
     await run(redis.client, [

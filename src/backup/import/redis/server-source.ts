@@ -21,7 +21,7 @@ import {
   type ServerFacts,
 } from "./redis-server.ts";
 import { parseRedisUrl, type RedisUrl } from "./redis-url.ts";
-import { ResumingLink } from "./resuming-link.ts";
+import { openPatiently, ResumingLink } from "./resuming-link.ts";
 
 export interface ServerOptions {
   /** For a URL without a password. */
@@ -64,7 +64,7 @@ export async function* readRedisServer(
   yield libraries;
   for (const server of servers) {
     for (const [database, keys] of databasesOf(server)) {
-      using link = await openDatabase(job, () => connect(server.address), database);
+      using link = await openDatabase(job, connect, server, database);
       if (database < DATABASES || isRedirected) {
         yield* scanDatabase(link, isRedirected ? undefined : keyspaceOf(database), server.isRedis7, job);
       } else {
@@ -74,8 +74,11 @@ export async function* readRedisServer(
     }
   }
   if (layout === undefined) return;
-  using link = await connect(url.address);
-  if ((await layoutOf(link, url.address.host)).fingerprint !== layout.fingerprint) {
+  const { fingerprint } = await openPatiently(job, async () => {
+    using link = await connect(url.address);
+    return await layoutOf(link, url.address.host);
+  });
+  if (fingerprint !== layout.fingerprint) {
     throw new JobError(
       "UNAVAILABLE",
       "hash slots of the Redis Cluster moved, so keys may be missing; run the command again",
@@ -85,17 +88,16 @@ export async function* readRedisServer(
 
 async function openDatabase(
   job: Job,
-  connect: () => Promise<RedisLink>,
+  connect: Connect,
+  server: Server,
   database: number,
 ): Promise<ResumingLink> {
-  let firstRunId: string | undefined;
   const open = async (): Promise<RedisLink> => {
-    const link = await connect();
+    const link = await connect(server.address);
     try {
       const { runId } = await factsOf(link);
-      firstRunId ??= runId;
-      // The cursor of SCAN is valid only in the process that has returned it.
-      if (runId !== firstRunId)
+      // The list of databases and the cursor of SCAN are valid only for the process that has returned them.
+      if (runId !== server.runId)
         throw new JobError(
           "SOURCE_CHANGED",
           `${link.name} has restarted or failed over; run the command again to finish`,
@@ -109,7 +111,7 @@ async function openDatabase(
       throw error;
     }
   };
-  return new ResumingLink(job, await open(), open);
+  return new ResumingLink(job, await openPatiently(job, open), open);
 }
 
 export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Connect {
