@@ -14,6 +14,8 @@ export interface KeyItem {
   readonly expiresAtMs: number | undefined;
   /** In a leaderless keyspace, the older values that are concurrent with `value`. */
   readonly siblings?: readonly Uint8Array[] | undefined;
+  /** What the key counts toward a size limit, if it comes from a backup. */
+  readonly storedBytes?: number | undefined;
   /** The position in a text file, for messages. */
   readonly line?: number | undefined;
 }

@@ -12,6 +12,8 @@ export interface SampleKey {
   readonly expiresAtMs: number | undefined;
 }
 
+type KeyListener = (item: KeyItem, isWritten: boolean) => void;
+
 const SAMPLE_KEYS = 10;
 const SAMPLE_BYTES_MAX = 1024;
 
@@ -29,14 +31,17 @@ export class ImportTally {
   readonly sample: SampleKey[] = [];
   readonly refusals: Refusals;
   readonly repeats: RepeatedKeys;
+  readonly #onKey: KeyListener | undefined;
 
-  constructor(job: Job) {
+  constructor(job: Job, onKey?: KeyListener) {
+    this.#onKey = onKey;
     this.refusals = new Refusals(job);
     this.repeats = new RepeatedKeys(job);
   }
 
   count(keyspace: string, item: KeyItem, type: string, isWritten: boolean): void {
     const { key, value, expiresAtMs } = item;
+    this.#onKey?.(item, isWritten);
     if (!isWritten) {
       this.existing++;
       if (this.repeats.has(item)) this.repeated++;
