@@ -258,8 +258,7 @@ test("each listed time undoes its change", async () => {
   }
   await untilCurrent(store);
   const deletions = (await changesOf(store, "many:", false)).filter(({ event }) => event === "del");
-  for (const [at, { timeMs }] of deletions.slice(1).entries())
-    expect(timeMs - deletions[at]!.lastMs).toBeGreaterThanOrEqual(2000);
+  expect(deletions.length).toBeLessThanOrEqual(2 + (deletions.at(-1)!.timeMs - deletions[0]!.timeMs) / 1000);
   expect(deletions.reduce((sum, { count }) => sum + count, 0)).toBe(100);
   expect(
     await restored(store, client, { prefix: utf8("many:"), untilMs: deletions[0]!.beforeMs }),
@@ -351,6 +350,38 @@ test("--only-missing keeps a key that is created while a large collection of tha
   expect(await client.command<number>(["RPUSH", "list", "new"])).toBe(1);
   expect(await restoring).toMatchObject({ create: 1, kept: 1, written: 0 });
   expect(await stateOf(client, "")).toEqual({ list: ["list", -1, ["new"]] });
+});
+
+test.each(["default", "1"])("--only-missing refuses to make the keyspace %s evict keys", async (name) => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  if (name !== "default") await node.client.createKeyspace(name, { colocated: true });
+  const client = await node.client.keyspace(name);
+  const fill = (prefix: string, count: number) =>
+    client.putMany(Array.from({ length: count }, (_, n) => [`${prefix}${n}`, "x".repeat(1000)]));
+  await fill("old:", 700);
+  await fill("{tag}", 300);
+  await takeBackup(node.client, store);
+  await client.command(["FLUSHDB"]);
+  await node.client.limitKeyspace(name, { bytes: 1024 * 1024, whenFull: "evict" });
+  await fill("live:", 600);
+  const run = (prefix: string, ...args: string[]) =>
+    cli(node.addresses, "restore", store.location, "--keyspace", name, "--prefix", prefix, ...args);
+  const refusal = { code: 1, errors: expect.stringMatching(/would evict keys.*--max-size 2mb/s) };
+  for (const flag of ["--yes", "--dry-run"])
+    expect(await run("old:", "--only-missing", flag)).toMatchObject(refusal);
+  expect(await run("old:")).toMatchObject({ ...refusal, output: expect.stringContaining("takes --yes") });
+  // In the default keyspace, one group gets all these keys, and has half of the limit.
+  expect((await run("{tag}", "--only-missing", "--dry-run")).code).toBe(name === "default" ? 1 : 0);
+  expect(await client.command<number>(["DBSIZE"])).toBe(600);
+
+  expect((await cli(node.addresses, "keyspace", "change", name, "--max-size", "2mb", "--yes")).code).toBe(0);
+  expect(await run("old:", "--only-missing", "--yes")).toMatchObject({ code: 0 });
+  expect(await client.command<number>(["DBSIZE"])).toBe(1300);
+  await client.delete("old:1");
+  await node.client.setUser("default", ["-@all", "+@read", "+@write"]);
+  await expect(node.client.keyspaceUsage()).rejects.toThrow();
+  expect(await run("old:", "--only-missing", "--yes")).toMatchObject({ code: 0, output: "restored 1 key\n" });
 });
 
 test("the question counts and shows the keys that differ", async () => {

@@ -20,6 +20,7 @@ import { retrying } from "../retries.ts";
 import type { BackupStore } from "../store/store.ts";
 import { findVerified, type Verified } from "../verify-all.ts";
 import { type Differences, findDifferences, NO_DIFFERENCES } from "./differences.ts";
+import { type Eviction, evictionText, Growth } from "./growth.ts";
 import { ReplayedKeys } from "./replayed-keys.ts";
 import { leaderlessItems, replayedItems } from "./saved-items.ts";
 import { ScratchFile, withScratchAdvice } from "./scratch-file.ts";
@@ -45,6 +46,7 @@ export interface Preview {
   readonly kept: number;
   /** Among the keys to replace. */
   readonly differences: Differences;
+  readonly eviction: Eviction | undefined;
   /** The keys that are left out because their deadline has passed. */
   readonly expired: number;
   readonly refusals: Refusals;
@@ -129,7 +131,8 @@ async function prepare(
     const settings = { keyspace: DEFAULT_KEYSPACE, replaces, isDryRun, isWithinLimits: true };
     return importItems(job, client, batchesOf(job, saved, keys), settings, tally);
   };
-  const tally = new ImportTally(job);
+  const growth = new Growth();
+  const tally = new ImportTally(job, growth.add);
   job.progress.begin("comparing", "keys");
   await run(true, tally);
   const { written: create, existing, expired, refusals } = tally;
@@ -140,7 +143,13 @@ async function prepare(
     const reading = { job, client: await client.keyspace(name), keyspace: name, settings: live, prefix };
     differences = await findDifferences(reading, keys(), replace, file.createMap());
   }
-  const counts = { create, replace, kept, differences, expired };
+  const eviction = await growth.eviction(job, client, { name, live, replaces: differences.count > 0 });
+  if (isOnlyMissing && eviction?.neededBytes !== undefined)
+    throw new JobError(
+      "KEYSPACE_FULL",
+      `--only-missing must leave existing keys alone, but ${evictionText(name, eviction)}`,
+    );
+  const counts = { create, replace, kept, differences, eviction, expired };
   return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run };
 }
 

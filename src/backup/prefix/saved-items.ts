@@ -2,6 +2,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { newBuffer } from "../../data/buffer-pool.ts";
+import { storedBytesOf } from "../../data/collection-header.ts";
 import { deadlineInLog, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { endOf } from "../../data/field-expiry.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -39,7 +40,8 @@ export function* replayedItems(
         )!;
         const expiresAtMs =
           entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
-        yield { kind: "key", keyspace, key, value, expiresAtMs };
+        const storedBytes = key.length + storedBytesOf(entry);
+        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes };
       }
     }
   }

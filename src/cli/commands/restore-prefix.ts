@@ -2,6 +2,7 @@
 
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { formatTime } from "../../backup/format/backups.ts";
+import { evictionText } from "../../backup/prefix/growth.ts";
 import { type PrefixResult, type Preview, restorePrefix } from "../../backup/prefix/restore-prefix.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
@@ -37,6 +38,7 @@ export function planPrefixRestore(
       const plan = (preview: Preview): string[] => [
         `${subject(preview)}: ${counted(preview.create, "key")} to create, ${isOnlyMissing ? `${preview.kept} to leave alone` : `${preview.replace} to replace`}`,
         ...differenceLines(preview),
+        ...(preview.eviction === undefined ? [] : [`warning: ${evictionText(keyspace, preview.eviction)}`]),
       ];
       const confirm = (preview: Preview): boolean | Promise<boolean> => {
         if (isDryRun) return false;
