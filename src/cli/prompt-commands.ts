@@ -84,8 +84,10 @@ const REASONS_TO_STOP: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** What later commands would do wrong if this line fails, even if it is malformed; `undefined`: they may run. */
-export function reasonToStop(line: string): string | undefined {
+export function reasonToStop(line: string, isRedisMode: boolean): string | undefined {
   const [, name = ""] = /^\s*(?:\d+\s+)?(?:redis\s+)?["']?(\w+)/i.exec(line) ?? [];
+  // The Redis mode has no such command.
+  if (isRedisMode && name.toLowerCase() === "use") return undefined;
   return REASONS_TO_STOP.get(name.toLowerCase());
 }
 

@@ -23,6 +23,7 @@ import {
   PROMPT_COMMANDS,
   type PromptExtension,
   promptHelp,
+  reasonToStop,
   usageOf,
 } from "./prompt-commands.ts";
 import { completeLine } from "./prompt-completion.ts";
@@ -184,6 +185,11 @@ export class Repl {
     }
     if (listens && session.isListening) await new Promise<void>((resolve) => (this.#stopListening = resolve));
     return this.#hasMissedMessages ? "failed" : "done";
+  }
+
+  /** Why no later line may run after this one has failed; `undefined`: they may. */
+  reasonToStop(line: string): string | undefined {
+    return reasonToStop(line, this.#isRedisMode);
   }
 
   complete(line: string): Promise<[string[], string]> {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type ClientOptions, connect } from "../client/client.ts";
 import { writeBlocking } from "./blocking-write.ts";
 import { logIn, type Passwords } from "./password-file.ts";
-import { type PromptExtension, reasonToStop } from "./prompt-commands.ts";
+import type { PromptExtension } from "./prompt-commands.ts";
 import { Repl } from "./repl.ts";
 import { scriptLines } from "./script-lines.ts";
 import { lookOf } from "./terminal.ts";
@@ -74,7 +74,7 @@ async function execute(repl: Repl): Promise<number> {
   for await (const line of scriptLines(process.stdin)) {
     const result = await repl.run(line, ++lineNumber);
     if (result === "failed") code = EXIT_FAILED;
-    const reason = result === "failed" ? reasonToStop(line) : undefined;
+    const reason = result === "failed" ? repl.reasonToStop(line) : undefined;
     if (reason !== undefined)
       process.stderr.write(`stopped at line ${lineNumber}: later commands ${reason}\n`);
     isAtEnd = result !== "exit" && reason === undefined;

@@ -5,7 +5,6 @@
 import { createInterface, type Interface, type Key } from "node:readline";
 import { hintFor } from "./hints.ts";
 import { HISTORY_LINES_MAX, mayContainSecret, readHistory, writeHistory } from "./history.ts";
-import { reasonToStop } from "./prompt-commands.ts";
 import type { Repl } from "./repl.ts";
 import { markInvalid } from "./script-lines.ts";
 
@@ -132,7 +131,7 @@ export class TerminalPrompt {
     for (let line = this.#waiting.shift(); line !== undefined; line = this.#waiting.shift()) {
       const result = await this.#repl.run(markInvalid(line));
       if (result === "exit") this.#editor.close();
-      const reason = result === "failed" ? reasonToStop(line) : undefined;
+      const reason = result === "failed" ? this.#repl.reasonToStop(line) : undefined;
       if (reason !== undefined && this.#waiting.length > 0) {
         this.#waiting.length = 0;
         process.stderr.write(`skipped the remaining lines: they ${reason}\n`);

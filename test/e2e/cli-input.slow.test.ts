@@ -76,6 +76,8 @@ test("a script names the lines that fail, and stops after a failed use", async (
   expect(code).toBe(1);
   expect(errors).toMatch(/^error: line 3: invalid character.*\nerror: line 4: .*tpm.*\nstopped at line 4/);
   expect(await prompt().say("get s")).toBe('"#fff"');
+  saved("redis-script", "use tpm\nget s\n");
+  expect((await shell("flotilla repl --redis < redis-script")).output).toContain("#fff");
 });
 
 test("a script that ends inside a transaction fails, and one stops after a failed WATCH", async () => {
