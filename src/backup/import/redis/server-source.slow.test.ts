@@ -205,6 +205,30 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     else expect(result).toContain("has restarted or failed over");
   });
 
+  test("an address may lead to another replica for each connection", async () => {
+    await using redis = await start("--repl-diskless-sync-delay", "0");
+    await using replica = await start("--replicaof", "127.0.0.1", `${redis.port}`);
+    await run(redis.client, [
+      ["SET", "k", "v"],
+      ["WAIT", "1", "30000"],
+    ]);
+    let proxy = await TcpProxy.listen(redis.port);
+    const { port } = proxy;
+    // The first batch holds the libraries, and comes after the survey.
+    const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
+      if (
+        proxy.connections !== 1 ||
+        (await replica.client.call("INFO", "commandstats")).includes("cmdstat_scan")
+      )
+        return;
+      await proxy.close();
+      proxy = await TcpProxy.listen(replica.port, "127.0.0.1", port);
+    });
+    await proxy.close();
+    expect(result).toEqual(["default k"]);
+    expect(await replica.client.call("INFO", "commandstats")).toContain("cmdstat_dump");
+  });
+
   test("a key whose reply always closes the connection ends the import", async () => {
     await using redis = await start("--rdbcompression", "no");
     await run(redis.client, [

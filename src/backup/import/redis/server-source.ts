@@ -92,12 +92,14 @@ async function openDatabase(
   server: Server,
   database: number,
 ): Promise<ResumingLink> {
+  let scannedId: string | undefined;
   const open = async (): Promise<RedisLink> => {
     const link = await connect(server.address);
     try {
-      const { runId } = await factsOf(link);
-      // The list of databases and the cursor of SCAN are valid only for the process that has returned them.
-      if (runId !== server.runId)
+      const { runId, replication } = await factsOf(link);
+      // An address may lead to any replica of the surveyed data. But the cursor of SCAN is valid only for the process that has returned it.
+      scannedId ??= replication.id === server.replication.id ? runId : server.runId;
+      if (runId !== scannedId)
         throw new JobError(
           "SOURCE_CHANGED",
           `${link.name} has restarted or failed over; run the command again to finish`,
