@@ -91,9 +91,10 @@ describe.skipIf(CHROMIUM === null)("elements", () => {
       await page.goto(urlOf("scores"));
       await press(page, "Edit a");
       await enter(page, "New score", "high");
+      await shows(region(page, "Key"), /Search.*The score must be a number/s);
       await field(page, "Member").fill("b");
       await enter(page, "Score", "1,5");
-      await shows(region(page, "Key"), /(The score must be a number.*){2}/);
+      await shows(region(page, "Key"), /The score must be a number.*Search/s);
     });
   });
 });
