@@ -93,7 +93,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
         output += step.out;
       }
     };
-    const followAt = steps.findIndex((line) => line.endsWith("--follow"));
+    const followAt = steps.findIndex((line) => line.includes("--follow"));
     await runSteps(steps.slice(0, followAt));
     expect(output).toMatch(/^imported 41 keys and 1 function library$/m);
     const follow = start(steps[followAt]!);
