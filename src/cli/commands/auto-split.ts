@@ -65,7 +65,6 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
 function wouldSplit({ nodes, redundancy, splitting }: ClusterStatus): boolean {
   if (splitting?.reason !== "enoughGroups") return splitting?.reason === "turnedOff";
   const members = withoutReplaced(nodes.filter(({ standing }) => standing === "member"));
-  const mayGrow =
-    members.length > (redundancy?.replicas ?? 0) && members.some(({ state }) => state !== "alive");
-  return mayGrow && !splitting.isPinned;
+  if (splitting.isPinned || members.length <= (redundancy?.replicas ?? 0)) return false;
+  return splitting.groups === 1 || members.some(({ state, status }) => state !== "alive" || status === null);
 }
