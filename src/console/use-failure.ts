@@ -27,7 +27,8 @@ export function useFailure(scope: unknown): Attempts {
     const forget = (event: Event): void => {
       if (movesOn(event, failed)) setFailed(undefined);
     };
-    // The capture phase comes before a handler that may fail anew. But a render before the handler of an input would undo the typing.
+    // Listen in the capture phase, so that the old error is cleared before the event's handler can set a new one. Input events are the
+    // exception: clearing renders the field again, which would discard the typed text before its handler has stored it.
     for (const type of EVENTS)
       document.addEventListener(type, forget, { capture: type !== "input", signal: listening.signal });
     return () => listening.abort();

@@ -73,7 +73,7 @@ function isBurst(rows: readonly Row[], [start, end]: Span, fromMs: number): bool
   const count = countOf(run);
   const rate = RATES.find(({ upToMs }) => durationMs <= upToMs);
   if (rate === undefined || 1000 * count < rate.perSecond * durationMs) return false;
-  // Deletes that were under way when the archive began have no earlier rate to compare with.
+  // A long run at the start of the archive may be steady traffic, because no earlier rows show a lower rate.
   if (rate === RATES.at(-1) && timeMs - fromMs < EDGE_MS) return false;
   const mean = count / run.length;
   // A slow beginning or end consists of steady deletes. The outermost rows may cover only a part of their periods.

@@ -26,6 +26,7 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { removalBudget } from "../../data/hash.ts";
+import { EVICTED } from "../../data/key-events.ts";
 import { type DataWrite, executeWrite, mayAddData } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
@@ -300,7 +301,7 @@ export class Executor implements EntryBuilder {
         const entry = this.locks.hasKey(shard, keyspace, key) ? undefined : transaction.get(key);
         if (entry === undefined || data.lastUse(shard, keyspace, key, entry.revision) !== victim.lastUse)
           continue;
-        transaction.evict(key, entry);
+        transaction.delete(key, EVICTED);
         bytes = (bytes ?? 0) + victim.bytes;
         this.#deps.limits!.settings.evicted(keyspace);
       }

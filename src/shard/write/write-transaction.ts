@@ -16,7 +16,6 @@ import {
 } from "../../data/errors.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
-import { EVICTED } from "../../data/key-events.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -306,13 +305,6 @@ export class WriteTransaction implements Transaction {
     this.add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
   }
 
-  /** Like `delete`, for a key whose `entry` the caller has just got. That saves a second lookup. */
-  evict(key: Uint8Array, entry: KeyEntry): void {
-    const shard = this.scope.useKey(key);
-    const indexedDeadline = this.#releaseEntry(shard, key, entry, 0, EVICTED);
-    this.add({ kind: "delete", shard, keyspace: this.keyspace, key, event: EVICTED, indexedDeadline });
-  }
-
   /**
    * Deletes a key of the expiry index or its expired fields, unless a pending write has changed it. Returns whether expired fields are left,
    * because the budget is spent.
@@ -465,11 +457,7 @@ export class WriteTransaction implements Transaction {
     if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
     this.work.charge(bytesOf(entry));
-    return entry === undefined ? 0 : this.#releaseEntry(shard, key, entry, keptId, event);
-  }
-
-  #releaseEntry(shard: ShardId, key: Uint8Array, entry: KeyEntry, keptId: number, event: string): number {
-    const { keyspace } = this;
+    if (entry === undefined) return 0;
     const deadline = indexedDeadlineOf(entry);
     const endMs = deadline === 0 ? 0 : endOf(entry);
     const isOwnDeadline = endMs === entry.expiresAt;

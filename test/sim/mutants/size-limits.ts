@@ -11,7 +11,7 @@ export const SIZE_LIMIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "eviction-is-logged-as-a-delete",
     "src/shard/write/executor.ts",
-    "evict(key, entry)",
+    "delete(key, EVICTED)",
     'delete(key, "del")',
   ),
   mutant(
