@@ -285,6 +285,63 @@ test("one delete --prefix is one row, whose time brings back all keys; a plain b
   expect(output).toContain("this backup records no changes");
 });
 
+test.each([1, 4])(
+  "with %d groups, --since restores the writes that a slow deletion overtook",
+  async (groups) => {
+    const random = seededRandom(SEED + groups);
+    using store = new TestStore();
+    await using node = await startNode(8, groups);
+    const { client } = node;
+    const write = async (commands: CommandArgument[][]): Promise<void> => {
+      for (const command of commands)
+        await client.command(command).catch((error: Error) => expect(error.message).toMatch(REFUSED));
+    };
+    await write([...creations("in:old:"), ["SET", "in:earlier", "x"], ["SET", "in:later", "x"]]);
+    await using _following = followBackup(node.addresses, store);
+    await untilCurrent(store);
+    await write([["DEL", "in:earlier"]]);
+    const sinceMs = await moment();
+    const expected = await stateOf(client, "in:old:string:");
+    await write([
+      ...Object.keys(expected).map((key) => ["DEL", key]),
+      ...creations("in:new:"),
+      ...Array.from({ length: 200 }, () => randomCommand(random)).filter(([name]) => name !== "DEL"),
+      ["RPUSH", "in:old:list:large", "meanwhile"],
+      ["RPUSH", "in:queue", "job"],
+      ["LPOP", "in:queue"],
+      ["EVAL", "redis.call('DEL', KEYS[1]) redis.call('SADD', KEYS[1], 'new')", 1, "in:old:set:large"],
+    ]);
+    Object.assign(expected, await stateOf(client, "in:"));
+    const { "in:later": later, ...mistaken } = expected;
+    await write(Object.keys(mistaken).map((key) => ["DEL", key]));
+    // A second run of the faulty job deletes what the application has written after the first.
+    await write([
+      ["RPUSH", "in:new:list:large", "after"],
+      ["DEL", "in:new:list:large"],
+    ]);
+    const untilMs = await moment();
+    await write([["DEL", "in:later"]]);
+    await untilCurrent(store);
+    const options = { prefix: utf8("in:"), sinceMs, isOnlyMissing: true };
+    await restored(store, client, { ...options, untilMs });
+    expect(await stateOf(client, "in:")).toEqual(mistaken);
+    expect(await restored(store, client, options)).toMatchObject({ written: 1 });
+    expect(await stateOf(client, "in:")).toEqual({ ...mistaken, "in:later": later });
+
+    await write([["HSET", "in:new:hash:large", "last", "1"]]);
+    const flushed = await stateOf(client, "in:");
+    await moment();
+    await write([["FLUSHDB"]]);
+    await untilCurrent(store);
+    const flush = (await changesOf(store, "in:", false)).at(-1)!;
+    await restored(store, client, { ...options, sinceMs: flush.beforeMs });
+    expect(await stateOf(client, "in:")).toEqual(flushed);
+    await expect(restored(store, client, { ...options, untilMs: LATER_MS })).rejects.toThrow(
+      "Choose an earlier --until",
+    );
+  },
+);
+
 /** A command for each way in which the importer writes. The large collections take several chunks. */
 function creations(prefix: string): CommandArgument[][] {
   const sized = (size: string, count: number): CommandArgument[][] => {
@@ -545,7 +602,13 @@ test("the command line takes binary and empty prefixes, and refuses options that
   await takeBackup(client, store);
   await client.command(["FLUSHDB"]);
   const run = (...args: string[]) => cli(node.addresses, "restore", store.location, ...args);
-  for (const args of [["--dry-run"], ["--only-missing"], ["--escaped"], ["--prefix", "a", "--skip-users"]])
+  for (const args of [
+    ["--dry-run"],
+    ["--only-missing"],
+    ["--prefix", "a", "--since", "2026-03-01"],
+    ["--escaped"],
+    ["--prefix", "a", "--skip-users"],
+  ])
     expect(await run(...args)).toMatchObject({ code: 2 });
   expect(await cli(node.addresses, "backup", store.location, "--prefix", "a")).toMatchObject({ code: 2 });
   expect(await run("--prefix", "\\xff", "--yes")).toMatchObject({

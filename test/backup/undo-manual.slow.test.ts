@@ -86,7 +86,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   // The application's user has neither RESTORE nor the keys of others.
   await client.command(["DEL", "shop:cart", "other"]);
   const asShop = (prefix: string): string =>
-    `flotilla restore archive --user shop --only-missing --until ${until} --prefix ${prefix}`;
+    `flotilla restore archive --user shop --only-missing --since ${until} --prefix ${prefix}`;
   expect(await run(asShop("other"), 1)).toContain('skipped key "other"');
   await run(asShop("shop:"));
   expect([await client.command(["HGET", "shop:cart", "a"]), await client.exists("other")]).toEqual([

@@ -5,6 +5,7 @@
  * any other key through RENAME or COPY. So a first pass replays the values, and notes which collection was copied from which. A second
  * pass replays the pages of the remaining collections and of their origins.
  */
+
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { type Edit, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { usageOf } from "../../data/collection-header.ts";
@@ -18,6 +19,7 @@ import { type ChangesEnd, writesUntil } from "../restore/moment.ts";
 import { mutationOf } from "../restore/send-data.ts";
 import { damaged } from "../store/store.ts";
 import { beginReading } from "../verify-all.ts";
+import { DeletedValues } from "./deleted-values.ts";
 import type { ScratchEntry, ScratchFile, ScratchMap } from "./scratch-file.ts";
 
 export interface Selection {
@@ -25,6 +27,8 @@ export interface Selection {
   readonly end: ChangesEnd;
   readonly keyspace: KeyspaceId | undefined;
   readonly prefix: Uint8Array;
+  /** The keys deleted from this log time on get the values that they had then. With `isOnly`, all other keys are left out. */
+  readonly deleted: { readonly sinceMs: number; readonly isOnly: boolean } | undefined;
 }
 
 const SHARD_BYTES = 2;
@@ -42,14 +46,20 @@ export class ReplayedKeys {
   readonly #origins: ScratchMap;
   /** The collections whose pages are replayed. */
   readonly #needed: ScratchMap;
+  /** The collections of the resulting keys. Their pages must outlast the deletion of a key. */
+  readonly #remaining: ScratchMap;
+  readonly #deleted: DeletedValues;
   #hasPages = false;
 
   static async replay(job: Job, file: ScratchFile, selection: Selection): Promise<ReplayedKeys> {
     const keys = new ReplayedKeys(file, selection);
-    await keys.#read(job, "reading keys", (mutation) => keys.#applyToValues(mutation));
+    await keys.#read(job, "reading keys", (mutations, timeMs) => keys.#applyRecord(mutations, timeMs));
+    await keys.#undelete(job);
     await keys.#findNeeded(job);
     if (keys.#hasPages)
-      await keys.#read(job, "reading collections", (mutation) => keys.#applyToPages(mutation));
+      await keys.#read(job, "reading collections", (mutations) => {
+        for (const mutation of mutations) keys.#applyToPages(mutation);
+      });
     return keys;
   }
 
@@ -59,6 +69,8 @@ export class ReplayedKeys {
     this.#pages = file.createMap();
     this.#origins = file.createMap();
     this.#needed = file.createMap();
+    this.#remaining = file.createMap();
+    this.#deleted = new DeletedValues(file.createMap(), this.#values);
   }
 
   /** Includes keys that have expired. */
@@ -70,29 +82,46 @@ export class ReplayedKeys {
     return (this.#pages.get(pageName(shard, id, page)) ?? this.#refuse()).value;
   }
 
-  /** Passes on the snapshot and the writes of the keyspace. */
-  async #read(job: Job, phase: string, apply: (mutation: Mutation) => void): Promise<void> {
+  /** Passes on the snapshot, with the time 0, and then the writes of the keyspace, record by record. */
+  async #read(
+    job: Job,
+    phase: string,
+    apply: (mutations: Mutation[], timeMs: number) => void,
+  ): Promise<void> {
     const { backup, end, keyspace } = this.#selection;
     const onBytes = beginReading(job, backup, phase);
     const checkpoint = checkpoints(job);
     for (const { file } of backup.manifest.leaderless) onBytes(file.bytes);
     for (const group of backup.manifest.groups) {
       for await (const rows of snapshotRows(backup, group, onBytes)) {
-        for (const row of rows) if (row.keyspace === keyspace) apply(mutationOf(row));
+        apply(rows.filter((row) => row.keyspace === keyspace).map(mutationOf), 0);
         await checkpoint();
       }
     }
     for await (const writes of writesUntil(backup, end, onBytes)) {
-      for (const { mutations } of writes)
-        for (const mutation of mutations) if (mutation.keyspace === keyspace) apply(mutation);
+      for (const { mutations, timeMs } of writes)
+        apply(
+          mutations.filter((mutation) => mutation.keyspace === keyspace),
+          timeMs,
+        );
       await checkpoint();
     }
   }
 
-  #applyToValues(mutation: Mutation): void {
+  #applyRecord(mutations: readonly Mutation[], timeMs: number): void {
+    const isInPeriod = timeMs >= (this.#selection.deleted?.sinceMs ?? Number.POSITIVE_INFINITY);
+    const deleted = isInPeriod ? this.#deleted : undefined;
+    for (const mutation of mutations) this.#applyToValues(mutation, deleted);
+    deleted?.endRecord();
+  }
+
+  #applyToValues(mutation: Mutation, deleted: DeletedValues | undefined): void {
     const { kind, shard } = mutation;
     const values = this.#values;
-    if (kind === "clear") values.deletePrefix(valueName(shard, NO_BYTES));
+    if (kind === "clear") {
+      deleted?.observe(mutation, valueName(shard, NO_BYTES));
+      values.deletePrefix(valueName(shard, NO_BYTES));
+    }
     if (kind === "copyPages")
       this.#origins.put(
         collectionName(shard, mutation.id),
@@ -100,9 +129,21 @@ export class ReplayedKeys {
       );
     if (!isKeyMutation(mutation) || !startsWith(mutation.key, this.#selection.prefix)) return;
     const name = valueName(shard, mutation.key);
+    deleted?.observe(mutation, name);
     if (mutation.kind === "put") values.put(name, mutation.value, mutation.deadline, mutation.isCollection);
     else if (mutation.kind === "delete") values.delete(name);
     else if (mutation.kind !== "notify") this.#edit(values, name, mutation);
+  }
+
+  async #undelete(job: Job): Promise<void> {
+    const { backup, deleted } = this.#selection;
+    const checkpoint = checkpoints(job);
+    for (let shard = 0 as ShardId; shard < backup.manifest.shards; shard++) {
+      const prefix = valueName(shard, NO_BYTES);
+      if (deleted?.isOnly) this.#values.deletePrefix(prefix);
+      this.#deleted.undelete(prefix);
+      await checkpoint();
+    }
   }
 
   async #findNeeded(job: Job): Promise<void> {
@@ -111,6 +152,7 @@ export class ReplayedKeys {
       for (const [, { value }] of this.#values.entries(valueName(shard, NO_BYTES), true)) {
         const { id } = usageOf(value);
         let name = id === 0 ? undefined : collectionName(shard, id);
+        if (name !== undefined) this.#remaining.put(name, NO_BYTES);
         for (
           ;
           name !== undefined && this.#needed.get(name) === undefined;
@@ -133,8 +175,9 @@ export class ReplayedKeys {
     if (mutation.kind === "putPage") pages.put(pageName(shard, id, mutation.page), mutation.value);
     else if (mutation.kind === "editPage") this.#edit(pages, pageName(shard, id, mutation.page), mutation);
     else if (mutation.kind === "deletePage") pages.delete(pageName(shard, id, mutation.page));
-    else if (mutation.kind === "deletePages") pages.deletePrefix(collection);
-    else pages.copyPrefix(collectionName(mutation.fromShard, mutation.fromId), collection);
+    else if (mutation.kind === "copyPages")
+      pages.copyPrefix(collectionName(mutation.fromShard, mutation.fromId), collection);
+    else if (this.#remaining.get(collection) === undefined) pages.deletePrefix(collection);
   }
 
   #edit(map: ScratchMap, name: Uint8Array, edit: Edit): void {

@@ -30,6 +30,8 @@ export interface PrefixOptions {
   readonly prefix: Uint8Array;
   /** As in `RestoreOptions`. */
   readonly untilMs: number | undefined;
+  /** Restores the keys deleted from this time on, each as it was when it was deleted. `untilMs` then ends that period. */
+  readonly sinceMs?: number | undefined;
   /** Leaves existing keys alone. Each write is conditional, so that includes a key that is created during the restore. */
   readonly isOnlyMissing?: boolean;
   /** Whether to write the keys. It is called only if there are any. */
@@ -91,13 +93,18 @@ async function prepare(
   source: BackupStore,
   client: Client,
   job: Job,
-  { keyspace: name, prefix, untilMs: wantedMs, isOnlyMissing = false }: PrefixOptions,
+  { keyspace: name, prefix, untilMs: wantedMs, sinceMs, isOnlyMissing = false }: PrefixOptions,
   file: ScratchFile,
 ): Promise<{ readonly preview: Preview; readonly run: Import }> {
-  const verified = await findVerified(job, source, wantedMs, async () => {});
+  const verified = await findVerified(job, source, sinceMs ?? wantedMs, async () => {});
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
-  const saved = savedKeyspace(verified, name, endMs);
+  if (wantedMs !== undefined && sinceMs !== undefined && wantedMs > backup.untilMs)
+    throw new JobError(
+      "BAD_INPUT",
+      `the backup ${backup.manifest.id}, which covers the time of --since, ends at ${formatTime(backup.untilMs)}. Choose an earlier --until, or omit it`,
+    );
+  const saved = savedKeyspace(verified, name, sinceMs ?? endMs);
   const live = (await retrying(job, () => client.listKeyspaces())).find((other) => other.name === name);
   if (isOnlyMissing && (live ?? saved)?.mode === "quorum") {
     throw new JobError(
@@ -113,7 +120,9 @@ async function prepare(
     job.warn(
       `this covers only the keyspace ${name}; repeat the command with --keyspace for ${others.join(", ")}`,
     );
-  const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix };
+  // Without an end, a key that the archive still has but the cluster lacks was deleted in the period too.
+  const deleted = sinceMs === undefined ? undefined : { sinceMs, isOnly: wantedMs !== undefined };
+  const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix, deleted };
   let untilMs = wantedMs ?? backup.untilMs;
   let keys: Keys;
   if (saved?.mode === "quorum") {
@@ -123,7 +132,7 @@ async function prepare(
     keys = () => leaderlessItems(job, selection, name);
   } else {
     const replayed = await ReplayedKeys.replay(job, file, selection);
-    keys = () => [replayedItems(job, backup, replayed, name, untilMs)];
+    keys = () => [replayedItems(job, backup, replayed, name, sinceMs ?? untilMs)];
   }
   const run: Import = (isDryRun, tally) => {
     // A dry run that replaces nothing counts the existing keys.

@@ -3,7 +3,12 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { formatTime } from "../../backup/format/backups.ts";
 import { evictionText } from "../../backup/prefix/growth.ts";
-import { type PrefixResult, type Preview, restorePrefix } from "../../backup/prefix/restore-prefix.ts";
+import {
+  type PrefixOptions,
+  type PrefixResult,
+  type Preview,
+  restorePrefix,
+} from "../../backup/prefix/restore-prefix.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
@@ -22,7 +27,7 @@ const KEY_COLUMNS = 60;
 export function planPrefixRestore(
   location: string,
   prefix: Uint8Array,
-  untilMs: number | undefined,
+  { sinceMs, untilMs }: Pick<PrefixOptions, "sinceMs" | "untilMs">,
   { dryRun, yes, skipUsers, onlyMissing }: Options,
 ): JobAction {
   if (skipUsers !== undefined)
@@ -33,8 +38,12 @@ export function planPrefixRestore(
     job: async (job) => {
       job.env.guardMemory?.(MEMORY_BYTES_MAX);
       const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
+      const period = (endMs: number): string =>
+        sinceMs === undefined
+          ? ` as of ${formatTime(endMs)}`
+          : `, deleted since ${formatTime(sinceMs)}${untilMs === undefined ? "" : ` until ${formatTime(endMs)}`}`;
       const subject = (preview: Preview): string =>
-        `prefix ${quote(prefix)} in keyspace ${keyspace} as of ${formatTime(preview.untilMs)}`;
+        `prefix ${quote(prefix)} in keyspace ${keyspace}${period(preview.untilMs)}`;
       const plan = (preview: Preview): string[] => [
         `${subject(preview)}: ${counted(preview.create, "key")} to create, ${isOnlyMissing ? `${preview.kept} to leave alone` : `${preview.replace} to replace`}`,
         ...differenceLines(preview),
@@ -48,7 +57,7 @@ export function planPrefixRestore(
       const store = openStore(location, job.variables, job);
       const client = await job.connect();
       const result = await withLimitWarnings(job, client, () =>
-        restorePrefix(store, client, job, { keyspace, prefix, untilMs, isOnlyMissing, confirm }),
+        restorePrefix(store, client, job, { keyspace, prefix, sinceMs, untilMs, isOnlyMissing, confirm }),
       );
       const { backup, create, replace, kept, differences, expired, written, refusals } = result;
       const hasKeys = create + replace > 0;
@@ -101,7 +110,7 @@ function notesOn({ create, replace, expired, refusals }: PrefixResult, prefix: U
     notes.push(
       prefix.at(-1) === STAR
         ? "a prefix is not a pattern; leave out the *"
-        : "backup --verify with --prefix lists the times for --until; --keyspace selects another keyspace",
+        : "backup --verify with --prefix lists the times of changes; --keyspace selects another keyspace",
     );
   return notes;
 }

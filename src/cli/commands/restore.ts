@@ -21,6 +21,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
     { flags: "--prefix <prefix>", summary: "put only these keys back, into a cluster in use" },
     ESCAPED,
     { flags: "--only-missing", summary: "--prefix: leave existing keys alone; undoes a deletion" },
+    { flags: "--since <time>", summary: "--only-missing: the keys deleted since then, as they were" },
     { flags: "--dry-run", summary: "--prefix: count the keys, and write nothing" },
     { flags: "--skip-users", summary: "do not restore users" },
     { flags: "--yes", summary: "do not ask for confirmation" },
@@ -38,7 +39,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
   examples: [
     "restore /var/backups/flotilla",
     "restore s3://backups/prod --until 2026-03-01T14:30:00Z",
-    "restore archive --prefix user: --only-missing --until 2026-03-01T14:30:00Z",
+    "restore archive --prefix user: --only-missing --since 2026-03-01T14:30:00Z",
   ],
   takesKeys: false,
   plan: ([source], options) =>
@@ -48,9 +49,13 @@ export const RESTORE_COMMAND: Command<JobAction> = {
 function planRestore(source: Uint8Array | undefined, options: Options): JobAction {
   if (source === undefined)
     throw new UsageError("restore needs the backup: a directory or s3://bucket/prefix");
-  const untilMs = options.until instanceof Uint8Array ? untilOf(options.until) : undefined;
+  const [sinceMs, untilMs] = [timeOption(options, "since"), timeOption(options, "until")];
+  if (sinceMs !== undefined && options.onlyMissing === undefined)
+    throw new UsageError("--since needs --prefix and --only-missing");
+  if (sinceMs !== undefined && untilMs !== undefined && untilMs < sinceMs)
+    throw new UsageError("--until must not be earlier than --since");
   const prefix = keyOption(options.prefix, options);
-  if (prefix !== undefined) return planPrefixRestore(fromUtf8(source), prefix, untilMs, options);
+  if (prefix !== undefined) return planPrefixRestore(fromUtf8(source), prefix, { sinceMs, untilMs }, options);
   if (options.dryRun !== undefined) throw new UsageError("--dry-run needs --prefix");
   if (options.onlyMissing !== undefined) throw new UsageError("--only-missing needs --prefix");
   const skipsUsers = options.skipUsers !== undefined;
@@ -72,12 +77,12 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
 
 function planAbandon(
   source: Uint8Array | undefined,
-  { until, prefix, dryRun, onlyMissing }: Options,
+  { since, until, prefix, dryRun, onlyMissing }: Options,
 ): JobAction {
   if (onlyMissing !== undefined) throw new UsageError("--abandon takes no --only-missing");
   if (prefix !== undefined || dryRun !== undefined)
     throw new UsageError("--abandon takes neither --prefix nor --dry-run");
-  if (source !== undefined || until !== undefined)
+  if (source !== undefined || since !== undefined || until !== undefined)
     throw new UsageError("--abandon takes no backup and no time");
   return {
     job: async (context) => {
@@ -90,11 +95,13 @@ function planAbandon(
   };
 }
 
-function untilOf(text: Uint8Array): number {
+function timeOption(options: Options, name: "since" | "until"): number | undefined {
+  const text = options[name];
+  if (!(text instanceof Uint8Array)) return undefined;
   const timeMs = parseTime(fromUtf8(text));
   if (timeMs !== undefined) return timeMs;
   throw new UsageError(
-    `--until needs a time such as 2026-03-01T14:30:00Z or "2026-03-01 14:30", found ${quote(text)}`,
+    `--${name} needs a time such as 2026-03-01T14:30:00Z or "2026-03-01 14:30", found ${quote(text)}`,
   );
 }
 

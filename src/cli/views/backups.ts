@@ -77,7 +77,10 @@ function changeLines(
       count === 1 ? what : `${what} and ${count - 1} more`,
     ]);
   }
-  return [`${subject}:`, ...table.toString().split("\n")].map((line) => `  ${line}`);
+  const advice = changes.some(({ event }) => event === "del")
+    ? ["to undo deletes, use restore --only-missing with --since instead of --until"]
+    : [];
+  return [`${subject}:`, ...table.toString().split("\n"), ...advice].map((line) => `  ${line}`);
 }
 
 function changeJson({ event, key, timeMs, beforeMs, count }: KeyChanges): object {
