@@ -12,7 +12,7 @@
  * only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { createProgress } from "../src/bench/progress.ts";
+import { createProgress } from "../src/load/progress.ts";
 import type { Part } from "./collections/bench-node.ts";
 import { measureCosts } from "./collections/cost.ts";
 import { measureDelays } from "./collections/delay.ts";

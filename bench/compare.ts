@@ -21,7 +21,7 @@
  * The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { createProgress } from "../src/bench/progress.ts";
+import { createProgress } from "../src/load/progress.ts";
 import { compareAcrossGroups, compareCoordinatorFailovers } from "./compare/across-groups.ts";
 import { besideBaseline, checkoutOf } from "./compare/baseline.ts";
 import { compareFailovers } from "./compare/failover.ts";

@@ -16,8 +16,8 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { createProgress } from "../src/bench/progress.ts";
 import { plainTable } from "../src/cli/table.ts";
+import { createProgress } from "../src/load/progress.ts";
 import { formatNumber } from "./collections/bench-node.ts";
 import { checkoutOf } from "./compare/baseline.ts";
 import { compareInMemory } from "./large/memory.ts";

@@ -12,7 +12,7 @@
  * `bun run bench:idle --leaderless` measures idle ones. The exit code is 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { createProgress } from "../src/bench/progress.ts";
+import { createProgress } from "../src/load/progress.ts";
 import { resultOf, textTable } from "./compare/report.ts";
 import { measureDeaths } from "./leaderless/deaths.ts";
 import { measureRepair } from "./leaderless/repairs.ts";

@@ -1,6 +1,7 @@
 /** `bun run load`: `flotilla bench` for comparisons, with a driver for etcd and 16-byte keys without a prefix. */
-import { BENCH, type LoadProgram } from "../src/bench/program.ts";
+
 import { runBench } from "../src/bin/run-bench.ts";
+import { BENCH, type LoadProgram } from "../src/load/program.ts";
 import { EtcdDriver } from "./load/etcd-driver.ts";
 
 const LOAD: LoadProgram = {

@@ -8,7 +8,7 @@
  * It takes about two minutes. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { createProgress } from "../src/bench/progress.ts";
+import { createProgress } from "../src/load/progress.ts";
 import { type Comparison, resultOf, type Sample, textTable } from "./compare/report.ts";
 import { startEtcd, startFlotilla } from "./compare/servers.ts";
 import { inTurns, NODES } from "./compare/subjects.ts";

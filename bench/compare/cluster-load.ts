@@ -1,19 +1,19 @@
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { BinaryDriver } from "../../src/bench/binary-driver.ts";
-import type { Driver } from "../../src/bench/driver.ts";
-import { makeValues } from "../../src/bench/keys.ts";
-import { Recorder } from "../../src/bench/recorder.ts";
-import { Runner } from "../../src/bench/runner.ts";
+import { bunTransport } from "../../src/env/bun-transport.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
+import { BinaryDriver } from "../../src/load/binary-driver.ts";
+import type { Driver } from "../../src/load/driver.ts";
+import { makeValues } from "../../src/load/keys.ts";
+import { Recorder } from "../../src/load/recorder.ts";
+import { Runner } from "../../src/load/runner.ts";
 import {
   KeySpace,
   LoadSource,
   Workload,
   type WorkloadName,
   type WorkSource,
-} from "../../src/bench/workload.ts";
-import { bunTransport } from "../../src/env/bun-transport.ts";
-import { systemClock } from "../../src/env/system-clock.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
+} from "../../src/load/workload.ts";
 import { EtcdDriver } from "../load/etcd-driver.ts";
 import { startCpuMeter } from "./cpu-meter.ts";
 import type { Sample } from "./report.ts";

@@ -1,9 +1,9 @@
 /** What is compared with each peer. A subject measures both programs, in turns, and returns a sample of each. */
 import { join } from "node:path";
-import type { WorkloadName } from "../../src/bench/workload.ts";
 import { connect } from "../../src/client/client.ts";
 import { counted } from "../../src/lib/counted.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
+import type { WorkloadName } from "../../src/load/workload.ts";
 import type { EngineName, Figure, Op } from "../engine/benchmarks.ts";
 import { runJobs } from "./bullmq.ts";
 import { loadCluster, preloadKeys } from "./cluster-load.ts";

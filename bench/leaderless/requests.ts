@@ -1,7 +1,7 @@
 /** Puts and gets of a leaderless keyspace beside those of a Raft keyspace, on the same nodes. */
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import type { WorkloadName } from "../../src/bench/workload.ts";
 import { connect } from "../../src/client/client.ts";
+import type { WorkloadName } from "../../src/load/workload.ts";
 import { loadCluster } from "../compare/cluster-load.ts";
 import type { Comparison, Sample } from "../compare/report.ts";
 import { type Servers, startFlotilla } from "../compare/servers.ts";

@@ -1,10 +1,10 @@
 /** How many bytes the versions of a value take on disk. */
 import { NO_SESSION, type QuorumSettings } from "../../protocol/messages.ts";
+import { type Change, changeOf } from "../../src/leaderless/changes.ts";
+import type { QuorumRecord } from "../../src/leaderless/core/record.ts";
+import { encodeRecord } from "../../src/leaderless/core/record-format.ts";
+import { actor, stampAt } from "../../src/leaderless/core/version.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { type Change, changeOf } from "../../src/quorum/changes.ts";
-import type { QuorumRecord } from "../../src/quorum/core/record.ts";
-import { encodeRecord } from "../../src/quorum/core/record-format.ts";
-import { actor, stampAt } from "../../src/quorum/core/version.ts";
 
 const WRITERS = 3;
 

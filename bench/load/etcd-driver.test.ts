@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { AnswerLog } from "../../test/support/bench/answer-log.ts";
+import { AnswerLog } from "../../test/support/load/answer-log.ts";
 import { EtcdDriver } from "./etcd-driver.ts";
 
 const clock = systemClock();

@@ -1,18 +1,18 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
+import type { Clock, Connection, ConnectionHandler, Transport } from "../../src/env/env.ts";
+import type { Address } from "../../src/lib/address.ts";
 import {
   ConnectionsDriver,
   type ConnectionsDriverDependencies,
   type DriverConnection,
-} from "../../src/bench/connections-driver.ts";
+} from "../../src/load/connections-driver.ts";
 import {
   type DriverDependencies,
   type DriverListener,
   RECONNECT_MS,
   type RequestKind,
-} from "../../src/bench/driver.ts";
-import { KEY_BYTES, writeKey } from "../../src/bench/keys.ts";
-import type { Clock, Connection, ConnectionHandler, Transport } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
+} from "../../src/load/driver.ts";
+import { KEY_BYTES, writeKey } from "../../src/load/keys.ts";
 import {
   callHeaders,
   DATA,

@@ -5,8 +5,8 @@
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { connect } from "flotilla";
-import { decodeVector } from "../../src/quorum/core/record-format.ts";
-import { type Actor, msOf } from "../../src/quorum/core/version.ts";
+import { decodeVector } from "../../src/leaderless/core/record-format.ts";
+import { type Actor, msOf } from "../../src/leaderless/core/version.ts";
 
 const given = parseArgs({ options: { one: { type: "boolean" } }, allowPositionals: true });
 const consistency = given.values.one ? "one" : "quorum";

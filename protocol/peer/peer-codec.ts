@@ -99,7 +99,7 @@ export function encodeReports(writer: ByteWriter, reports: readonly Configuratio
   endFrame(writer, mark);
 }
 
-/** Writes a frame of messages between the replicas of leaderless keyspaces (`src/quorum/replica-messages.ts`). */
+/** Writes a frame of messages between the replicas of leaderless keyspaces (`src/leaderless/replica-messages.ts`). */
 export function encodeReplicaFrame(writer: ByteWriter, body: Uint8Array): void {
   const mark = beginFrame(writer, PEER_TYPES.replicas, 0, 0);
   writer.append(body);

@@ -1,7 +1,8 @@
 /** `flotilla bench`: measures a running cluster. */
-import { BENCH } from "../bench/program.ts";
+
 import { withEnvFiles } from "../cli/env-files.ts";
 import { commandPrefix } from "../lib/own-command.ts";
+import { BENCH } from "../load/program.ts";
 import { runBench } from "./run-bench.ts";
 
 const program = { ...BENCH, name: commandPrefix("bench", process.env) };

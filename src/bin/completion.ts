@@ -1,9 +1,9 @@
 /** `flotilla completion`: prints a script that completes the commands in a shell. */
 import type { Command } from "commander";
-import { benchCommand } from "../bench/options.ts";
 import { completionScript, SHELLS } from "../cli/completion.ts";
 import { addConnectionOptions } from "../cli/connection-options.ts";
 import { clusterCommand } from "../demo/cluster-options.ts";
+import { benchCommand } from "../load/options.ts";
 import { newCommand } from "../node/command-line/command-line.ts";
 import { engineCommand } from "../node/command-line/engine-command.ts";
 import { nodeCommand } from "../node/command-line/node-arguments.ts";

@@ -1,12 +1,5 @@
 /** Runs the load generator in this process, for `flotilla bench` and `bun run load`. */
 import { CommanderError } from "commander";
-import { bench } from "../bench/bench.ts";
-import type { DriverDependencies } from "../bench/driver.ts";
-import { makeValues } from "../bench/keys.ts";
-import { type LoadOptions, parseOptions } from "../bench/options.ts";
-import type { LoadProgram } from "../bench/program.ts";
-import { createProgress } from "../bench/progress.ts";
-import { jsonLine, textReport } from "../bench/report.ts";
 import { askSecret } from "../cli/ask-secret.ts";
 import { UsageError } from "../cli/command.ts";
 import { clientOptions } from "../cli/connection-options.ts";
@@ -22,6 +15,13 @@ import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
+import type { DriverDependencies } from "../load/driver.ts";
+import { makeValues } from "../load/keys.ts";
+import { bench } from "../load/load.ts";
+import { type LoadOptions, parseOptions } from "../load/options.ts";
+import type { LoadProgram } from "../load/program.ts";
+import { createProgress } from "../load/progress.ts";
+import { jsonLine, textReport } from "../load/report.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

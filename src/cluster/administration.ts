@@ -22,6 +22,7 @@ import type {
 } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { QuorumService } from "../leaderless/quorum-service.ts";
 import { parseAddress } from "../lib/address.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import {
@@ -31,8 +32,7 @@ import {
   type ReplicaRequest,
   shardsOf,
 } from "../placement/replica-requests.ts";
-import type { QuorumService } from "../quorum/quorum-service.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
 import { tokenOf } from "./access/access-control.ts";
 import type { Administrators } from "./access/administrators.ts";
 import type { Requirements } from "./access/requirements.ts";

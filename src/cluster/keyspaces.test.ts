@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { type GroupId, groupId, keyspaceId } from "../../protocol/ids.ts";
 import type { CreateKeyspace } from "../../protocol/messages.ts";
-import type { Replica } from "../shard/replica.ts";
-import { afterCommand, type KeyspaceCommand, keepCommand, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
+import type { Replica } from "../replica/replica.ts";
+import { afterCommand, type KeyspaceCommand, keepCommand, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
 import { Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 
 /** A node with replicas of two shards, of which it leads the first. */

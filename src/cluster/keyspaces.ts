@@ -1,5 +1,5 @@
 /**
- * The keyspaces as this node knows them. The system group decides which keyspaces exist (`shard/state/keyspaces.ts`), and every node
+ * The keyspaces as this node knows them. The system group decides which keyspaces exist (`replica/state/keyspaces.ts`), and every node
  * hears of it with a delay.
  */
 
@@ -17,9 +17,9 @@ import type {
   QuorumSettings,
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
-import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
+import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
+import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
 /** As Dynamo and Cassandra have it where a client wants to read its own writes. */

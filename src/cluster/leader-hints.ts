@@ -1,5 +1,5 @@
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
 
 export interface Hint {
   readonly term: number;

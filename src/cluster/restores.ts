@@ -4,10 +4,10 @@ import type { GroupId } from "../../protocol/ids.ts";
 import type { ChangeRestore, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
+import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
+import { type ClusterRestore, endOfRestore } from "../replica/state/restore-state.ts";
 import { usersSchema } from "../security/user-facts.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
-import { type ClusterRestore, endOfRestore } from "../shard/state/restore-state.ts";
 import type { ClusterMetadata } from "./system/cluster-metadata.ts";
 import {
   type Catalog,

@@ -10,7 +10,7 @@ import type { MemberState } from "../../protocol/peer/gossip-messages.ts";
 import type { GossipView } from "../../protocol/peer/gossip-view.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { xxh64 } from "../lib/hash.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
 import { groupsOf, learnersOf } from "./system/cluster-metadata.ts";

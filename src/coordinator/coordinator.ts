@@ -5,7 +5,7 @@
  * For example, a client sends `RENAME a b`, where `a` is in one group and `b` in another:
  *
  * 1. The request joins the next batch (`request-queue.ts`). There is one batch at a time, so no deadlock can form.
- * 2. The batch locks `a` and `b`, and gets their values (`fetcher.ts`, and `src/shard/locks` on the other side).
+ * 2. The batch locks `a` and `b`, and gets their values (`fetcher.ts`, and `src/replica/locks` on the other side).
  * 3. The command runs on the fetched keys, as it would in a single group (`runs.ts`). If it needs more, steps 2 and 3 repeat (`batch.ts`).
  * 4. One entry in the coordinator's log holds the mutations and the reply. It decides, and the client gets its reply (`generation.ts`).
  * 5. Each group applies its part and releases its lock (`finisher.ts`). A read of `b` that arrives earlier waits for that.
@@ -22,8 +22,8 @@ import { RESTORING } from "../../protocol/client/restore-messages.ts";
 import type { CoordinatorStatus } from "../../protocol/client/status-messages.ts";
 import type { ClientResponse, Query } from "../../protocol/messages.ts";
 import { failureResponse } from "../net/request-failure.ts";
-import type { Replica } from "../shard/replica.ts";
-import { notLeader } from "../shard/write/write-queue.ts";
+import type { Replica } from "../replica/replica.ts";
+import { notLeader } from "../replica/write/write-queue.ts";
 import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { Generation } from "./generation.ts";
 import { KeptWaits } from "./kept-waits.ts";

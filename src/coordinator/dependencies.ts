@@ -5,8 +5,8 @@ import type { GroupId, KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
+import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {

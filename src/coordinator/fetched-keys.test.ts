@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { shardId } from "../../protocol/ids.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
-import { laggingLeader } from "../../test/support/shard/lagging-leader.ts";
+import { laggingLeader } from "../../test/support/replica/lagging-leader.ts";
 import { emptyHeader, encodeMetadata } from "../data/collection-header.ts";
 import { encodeFieldExpiry } from "../data/field-expiry.ts";
 import { utf8 } from "../lib/bytes.ts";

@@ -4,7 +4,7 @@ import type { ShardId } from "../../protocol/ids.ts";
 import { type BatchId, SHARD_LIST } from "../../protocol/log/batch-commands.ts";
 import { decodeMutations, encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
 import { hasShard } from "../../protocol/shard-range.ts";
-import type { CommitRecord } from "../shard/locks/commit-records.ts";
+import type { CommitRecord } from "../replica/locks/commit-records.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 

@@ -1,6 +1,6 @@
 import type { KeyWait } from "../../protocol/client/participant-requests.ts";
 import { type BatchId, compareBatchIds } from "../../protocol/log/batch-commands.ts";
-import type { CommitRecord } from "../shard/locks/commit-records.ts";
+import type { CommitRecord } from "../replica/locks/commit-records.ts";
 import type { Outcome } from "./finisher.ts";
 
 /**

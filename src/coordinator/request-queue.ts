@@ -17,10 +17,10 @@ import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protoco
 import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
-import { NO_ROOM } from "../shard/limits/limited-keyspace.ts";
-import { withoutPop } from "../shard/locks/waiting-writes.ts";
-import type { Replica } from "../shard/replica.ts";
-import type { GroupSessions } from "../shard/state/group-sessions.ts";
+import { NO_ROOM } from "../replica/limits/limited-keyspace.ts";
+import { withoutPop } from "../replica/locks/waiting-writes.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { GroupSessions } from "../replica/state/group-sessions.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
 import { KeyMap } from "./key-map.ts";

@@ -3,7 +3,7 @@ import type { Page, PageOwner } from "./tree/page.ts";
 
 /**
  * A collection as its last write has left it, with the pages that commands have decoded so far. A read discards it when the command ends.
- * The leader keeps it for the next write (`src/shard/write/kept-collections.ts`), which then neither reads nor parses those pages.
+ * The leader keeps it for the next write (`src/replica/write/kept-collections.ts`), which then neither reads nor parses those pages.
  */
 export class DecodedCollection implements PageOwner {
   header: CollectionHeader;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { laggingLeader } from "../../test/support/shard/lagging-leader.ts";
+import { laggingLeader } from "../../test/support/replica/lagging-leader.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { createHash, openHash } from "./hash.ts";
 

@@ -1,6 +1,6 @@
 /**
  * The interface through which every command reads and writes keys: alone, in MULTI, in a script, or as a request of the binary protocol.
- * The leader implements it over its pending writes (`src/shard/write`), any replica over its applied state (`src/shard/read`), and the
+ * The leader implements it over its pending writes (`src/replica/write`), any replica over its applied state (`src/replica/read`), and the
  * coordinator over what it has fetched from several groups (`src/coordinator`).
  */
 
@@ -64,7 +64,7 @@ export interface Transaction extends PageStore {
   /** To be called before a command that could add data. Throws `TransactionAborted` (KEYSPACE_FULL) if the keyspace is at its size limit. */
   expectRoom(): void;
 
-  /** The import mark of a shard (`src/shard/state/import-mark.ts`), borrowed like an entry. Only in a read-write transaction. */
+  /** The import mark of a shard (`src/replica/state/import-mark.ts`), borrowed like an entry. Only in a read-write transaction. */
   importMark(shard: ShardId): Uint8Array | undefined;
   /** `undefined` deletes the mark, as does `clear` in the default keyspace. */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;

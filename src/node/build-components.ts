@@ -22,7 +22,18 @@ import { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
-import { DEFAULT_REPAIR } from "../quorum/repair.ts";
+import { DEFAULT_REPAIR } from "../leaderless/repair.ts";
+import { ChangeFeed } from "../replica/feed/change-feed.ts";
+import { DEFAULT_FEED_SIZES } from "../replica/feed/feed-sizes.ts";
+import { leaderAgeMs } from "../replica/feed/leader-age.ts";
+import { SETTINGS_AGE_MS_MAX } from "../replica/limits/group-limits.ts";
+import { LogStore } from "../replica/log/log-store.ts";
+import { PauseDetector } from "../replica/read/pause-detector.ts";
+import { ReplicaHost } from "../replica/replica-host.ts";
+import { SealTracker } from "../replica/seal-tracker.ts";
+import { DEFAULT_SNAPSHOT_SIZES } from "../replica/snapshot/snapshot-format.ts";
+import { ApplyBuffer } from "../replica/state/apply-buffer.ts";
+import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
 import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
 import {
   addressOf,
@@ -31,17 +42,6 @@ import {
   logBytesOf,
   moveLimitsOf,
 } from "../settings/config.ts";
-import { ChangeFeed } from "../shard/feed/change-feed.ts";
-import { DEFAULT_FEED_SIZES } from "../shard/feed/feed-sizes.ts";
-import { leaderAgeMs } from "../shard/feed/leader-age.ts";
-import { SETTINGS_AGE_MS_MAX } from "../shard/limits/group-limits.ts";
-import { LogStore } from "../shard/log/log-store.ts";
-import { PauseDetector } from "../shard/read/pause-detector.ts";
-import { ReplicaHost } from "../shard/replica-host.ts";
-import { SealTracker } from "../shard/seal-tracker.ts";
-import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
-import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
-import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
 import { openLsm } from "../storage/lsm.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";

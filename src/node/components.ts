@@ -14,10 +14,10 @@ import type { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { FileLock } from "../env/env.ts";
-import type { QuorumService } from "../quorum/quorum-service.ts";
+import type { QuorumService } from "../leaderless/quorum-service.ts";
+import type { LogStore } from "../replica/log/log-store.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { Router } from "../routing/router.ts";
-import type { LogStore } from "../shard/log/log-store.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 

@@ -5,9 +5,9 @@
  */
 import type { MachineLimits } from "../env/env.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
+import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../replica/log/log-store.ts";
+import { DEFAULT_PAGE_CACHE_BYTES } from "../replica/state/apply-buffer.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
-import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../shard/log/log-store.ts";
-import { DEFAULT_PAGE_CACHE_BYTES } from "../shard/state/apply-buffer.ts";
 import { type LsmOptions, sizesFor } from "../storage/lsm-options.ts";
 
 const KIB = 1024;

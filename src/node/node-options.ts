@@ -1,10 +1,10 @@
 import type { Program } from "../../protocol/features.ts";
+import type { RepairSettings } from "../leaderless/repair.ts";
 import type { ServerLimits } from "../net/limits.ts";
-import type { RepairSettings } from "../quorum/repair.ts";
+import type { FeedSizes } from "../replica/feed/feed-sizes.ts";
+import type { LogStoreOptions } from "../replica/log/log-store.ts";
+import type { SnapshotSizes } from "../replica/snapshot/snapshot-format.ts";
 import type { ReplicationLimits, WaitingLimits } from "../settings/config.ts";
-import type { FeedSizes } from "../shard/feed/feed-sizes.ts";
-import type { LogStoreOptions } from "../shard/log/log-store.ts";
-import type { SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 
 export interface NodeOptions {

@@ -16,6 +16,7 @@ import { RequestHistory } from "../health/request-history.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { createPeers, type Peers } from "../peers/peers.ts";
+import { RequestStats } from "../replica/request-stats.ts";
 import { NAMED_COMMANDS } from "../server/redis/commands/command-table.ts";
 import { createServer, type Server } from "../server/server.ts";
 import {
@@ -26,7 +27,6 @@ import {
   type WaitingLimits,
 } from "../settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, type NodeTimings, timingsOf } from "../settings/timings.ts";
-import { RequestStats } from "../shard/request-stats.ts";
 import type { Components } from "./components.ts";
 import { Enforcement } from "./enforcement.ts";
 import type { NodeOptions } from "./node-options.ts";

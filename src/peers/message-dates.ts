@@ -1,5 +1,5 @@
 import type { Clock, Env } from "../env/env.ts";
-import { PauseDetector } from "../shard/read/pause-detector.ts";
+import { PauseDetector } from "../replica/read/pause-detector.ts";
 
 /** A new number is used this often at most. */
 const RESOLUTION_MS = 2;

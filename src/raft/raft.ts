@@ -5,7 +5,7 @@
  * Ticks, messages and proposals go in. An `Output` comes out, which says what to write, send, apply and
  * answer, and in which order (`types.ts`). The core has no clock, disk or network, and its randomness is a
  * parameter: the same calls always give the same Outputs. The code that makes these calls and carries out the
- * Outputs is called the core's owner. In a node, that is `src/shard/replica.ts`.
+ * Outputs is called the core's owner. In a node, that is `src/replica/replica.ts`.
  *
  * For example, `propose` on a leader makes the next Output hold the entry to write, and an append for each follower. The owner reports
  * its sync, and passes in a follower's reply. Two of three members now have the entry, so the Output after that holds it as committed.

@@ -4,7 +4,7 @@ import { errorResponse } from "../../protocol/errors.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
-import type { Replica } from "../shard/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { FeedRouter } from "./feed-router.ts";
 
 const from = { shards: shardRange(0, 4), index: 5, offset: 0 };

@@ -6,9 +6,9 @@ import { groupOfShard, type NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { majority } from "../raft/quorum.ts";
-import type { ChangeFeed } from "../shard/feed/change-feed.ts";
-import type { Replica } from "../shard/replica.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { ChangeFeed } from "../replica/feed/change-feed.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { RaftMode } from "./raft-mode.ts";
 
 export interface FeedRouterDependencies {

@@ -14,7 +14,7 @@ import {
 import { evenRangeOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
+import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { Mode, ShardRequest } from "./mode.ts";
 

@@ -1,4 +1,4 @@
-/** The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/quorum`). */
+/** The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/leaderless`). */
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
@@ -7,9 +7,9 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
+import type { QuorumHost } from "../leaderless/quorum-host.ts";
 import { broken } from "../lib/assert.ts";
-import type { QuorumHost } from "../quorum/quorum-host.ts";
-import { type ClusterRestore, refusalOfEpoch } from "../shard/state/restore-state.ts";
+import { type ClusterRestore, refusalOfEpoch } from "../replica/state/restore-state.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 export interface QuorumModeDependencies {

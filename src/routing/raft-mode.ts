@@ -11,9 +11,9 @@ import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "
 import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
-import type { Replica } from "../shard/replica.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { ReplicaHost } from "../replica/replica-host.ts";
+import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 /** Knows, or guesses, which node leads a shard. */

@@ -8,7 +8,7 @@
  * 2. `Forwarder` asks the keyspace's `Mode` for the node that executes the shard's requests. For `RaftMode` that is the leader, n1.
  * 3. `ForwardingQueue` stamps the write with a session, sends it to n1, and keeps it until the response arrives. If n1 fails, the queue
  *    sends it to the next leader, and the stamp prevents a second execution.
- * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica (`src/shard`).
+ * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica (`src/replica`).
  *
  * A client of the binary protocol gets NOT_LEADER instead of step 3, and connects to the leader itself. The router does not divide a write
  * among groups: an atomic one goes to the coordinator (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
@@ -47,9 +47,9 @@ import type { BackupService } from "../cluster/backup/backup-service.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import { partLimit } from "../data/scan-pages.ts";
 import type { Clock } from "../env/env.ts";
+import { NO_FEED } from "../leaderless/errors.ts";
 import { unreachable } from "../lib/assert.ts";
-import { NO_FEED } from "../quorum/errors.ts";
-import type { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
+import type { ScanSnapshots } from "../replica/read/scan-snapshots.ts";
 import type { CoordinatorRouter } from "./coordinator-router.ts";
 import type { FeedRouter } from "./feed-router.ts";
 import type { Forwarder } from "./forwarder.ts";

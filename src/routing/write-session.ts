@@ -1,5 +1,5 @@
 import type { SessionStamp } from "../../protocol/messages.ts";
-import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
+import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
 
 /**
  * A session of this node at one shard (Raft thesis §6.3). It stamps the writes of clients without sessions, so

@@ -9,9 +9,9 @@ import { verifyBackup } from "../../src/backup/format/verify.ts";
 import { verifyAll } from "../../src/backup/verify-all.ts";
 import { connect } from "../../src/client/client.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
+import { totalOf } from "../../src/leaderless/core/counter.ts";
+import { decodeRecord } from "../../src/leaderless/core/record-format.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { totalOf } from "../../src/quorum/core/counter.ts";
-import { decodeRecord } from "../../src/quorum/core/record-format.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
-import { ENGINE_LIMITS } from "../../src/shard/state/engine-keys.ts";
+import { ENGINE_LIMITS } from "../../src/replica/state/engine-keys.ts";
 import { open } from "../../src/storage/open.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";

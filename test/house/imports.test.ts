@@ -16,14 +16,14 @@ const LAYERS = [
   "src/bin/",
   "src/demo/",
   "src/node/",
-  "src/bench/",
+  "src/load/",
   "src/cli/",
   "src/server/",
   "src/routing/",
   "src/coordinator/",
   "src/cluster/",
   "src/peers/",
-  "src/shard/",
+  "src/replica/",
   "src/backup/",
   "src/client/",
   "src/watch/",
@@ -31,8 +31,8 @@ const LAYERS = [
   "src/redis/",
   "src/health/",
   "src/settings/",
-  "src/quorum/",
-  "src/quorum/core/",
+  "src/leaderless/",
+  "src/leaderless/core/",
   "src/data/",
   "src/raft/",
   "src/gossip/",
@@ -74,8 +74,8 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/redis/": ["src/data/", "src/security/", PROTOCOL, LIB, ENV],
   "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
-  "src/quorum/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],
-  "src/quorum/": ["src/data/", "src/storage/", PROTOCOL, LIB, ENV],
+  "src/leaderless/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],
+  "src/leaderless/": ["src/data/", "src/storage/", PROTOCOL, LIB, ENV],
   "src/raft/": [PROTOCOL, LIB],
   "src/gossip/": [PROTOCOL, LIB],
   "src/placement/": ["protocol/ids.ts", "protocol/shard-range.ts", "protocol/slots.ts", LIB],
@@ -94,7 +94,7 @@ const MAY_EXIT = /^src\/bin\/|^src\/cli\/terminal\.ts$|^(bench|scripts)\//;
 
 /** Code that depends on its inputs alone. */
 const PURE =
-  /^src\/(data|raft|quorum\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
+  /^src\/(data|raft|leaderless\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
 const IMPURE_WORDS =
   /\b(Date|performance|setTimeout|setInterval|setImmediate|queueMicrotask|async|await|Promise|fetch)\b|\bMath\.random\b|\bBun\.(?!hash\b)/;
 /** All other code gets time and randomness through `env`. */
@@ -195,12 +195,12 @@ describe("imports", () => {
     ["src/raft/x.ts", 'import type { Env } from "../env/env.ts";'],
     ["src/placement/x.ts", 'import { majority } from "../raft/quorum.ts";'],
     ["src/gossip/x.ts", 'import type { Clock } from "../env/env.ts";'],
-    ["src/raft/x.ts", 'export { LogStore } from "../shard/log-store.ts";'],
+    ["src/raft/x.ts", 'export { LogStore } from "../replica/log-store.ts";'],
     ["src/storage/x.ts", 'import {\n  nodeId,\n} from "../../protocol/ids.ts";'],
     ["src/server/x.ts", 'const { createRaft } = await import("../raft/raft.ts");'],
     ["src/server/x.ts", 'import "../storage/lsm.ts";'],
     ["src/client/x.ts", 'import { Router } from "../router.ts";'],
-    ["src/shard/x.ts", 'import { bunFileSystem } from "../env/bun-fs.ts";'],
+    ["src/replica/x.ts", 'import { bunFileSystem } from "../env/bun-fs.ts";'],
     ["src/node/x.ts", 'import { systemClock } from "../env/system-clock.ts";'],
     ["src/lib/x.ts", 'import { nodeId } from "../../protocol/ids.ts";'],
     ["protocol/x.ts", 'import type { Log } from "../src/env/env.ts";'],
@@ -211,7 +211,7 @@ describe("imports", () => {
 
   test.each([
     ["src/raft/x.ts", 'import { assert } from "../lib/assert.ts";\n// import { x } from "../env/env.ts";'],
-    ["src/shard/x.ts", 'import type { Env } from "../env/env.ts";\nimport { x } from "../raft/raft.ts";'],
+    ["src/replica/x.ts", 'import type { Env } from "../env/env.ts";\nimport { x } from "../raft/raft.ts";'],
     ["src/server/x.ts", 'import { Command } from "commander";\nimport { x } from "./y.ts";'],
   ])("%s may contain %s", (path, text) => {
     expect(violations([{ path, text, code: text }])).toEqual([]);

@@ -1,8 +1,8 @@
 import { WorkMeter } from "../../src/data/work-meter.ts";
 import type { Clock } from "../../src/env/env.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";
+import { TurnBudget } from "../../src/replica/turn-budget.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../src/settings/timings.ts";
-import { TurnBudget } from "../../src/shard/turn-budget.ts";
 
 export const WORK_LIMITS = { ...DEFAULT_TIMING_OPTIONS, ...DEFAULT_SERVER_LIMITS };
 const STOPPED = { nowMs: () => 0 };

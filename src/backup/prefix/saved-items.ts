@@ -7,9 +7,9 @@ import { deadlineInLog, deadlineOnWall, hasExpired } from "../../data/deadlines.
 import { endOf } from "../../data/field-expiry.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
+import { decodeRecord } from "../../leaderless/core/record-format.ts";
+import { liveValueOf } from "../../leaderless/read-results.ts";
 import { startsWith } from "../../lib/bytes.ts";
-import { decodeRecord } from "../../quorum/core/record-format.ts";
-import { liveValueOf } from "../../quorum/read-results.ts";
 import { loadValue } from "../../redis/rdb/stored-value.ts";
 import type { Backup } from "../format/backups.ts";
 import { leaderlessRecords } from "../format/reader.ts";

@@ -7,9 +7,9 @@ import { MemoryLog } from "../../../test/support/server/memory-log.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { GroupSpace } from "../../shard/snapshot/group-space.ts";
-import { RowCursor } from "../../shard/snapshot/row-cursor.ts";
-import { EngineKeys } from "../../shard/state/engine-keys.ts";
+import { GroupSpace } from "../../replica/snapshot/group-space.ts";
+import { RowCursor } from "../../replica/snapshot/row-cursor.ts";
+import { EngineKeys } from "../../replica/state/engine-keys.ts";
 import { BackupStreams } from "./backup-streams.ts";
 
 const OPENED: ClientResponse = { kind: "pong" };

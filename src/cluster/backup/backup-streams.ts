@@ -4,7 +4,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { Clock, Log, Timer } from "../../env/env.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import type { RowCursor } from "../../shard/snapshot/row-cursor.ts";
+import type { RowCursor } from "../../replica/snapshot/row-cursor.ts";
 
 export interface BackupStreamsDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;

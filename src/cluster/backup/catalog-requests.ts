@@ -7,7 +7,7 @@ import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { Catalog } from "../../backup/format/catalog.ts";
 import type { Clock } from "../../env/env.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { SystemRequestHandler } from "../system/system-requests.ts";
 

@@ -1,6 +1,6 @@
 import { type GroupId, groupOfShard, logIndex, type NodeId } from "../../../protocol/ids.ts";
 import { membersOf } from "../../raft/configuration.ts";
-import type { Replica } from "../../shard/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaSet } from "../system/cluster-metadata.ts";
 
 /**

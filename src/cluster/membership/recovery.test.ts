@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Configuration } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import type { Replica } from "../../shard/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { type ClusterMetadata, NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { decodeSystemCommand } from "../system/system-encoding.ts";
 import { Recovery } from "./recovery.ts";

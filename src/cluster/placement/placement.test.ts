@@ -3,8 +3,8 @@ import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { MOVE_LIMITS, reportOf } from "../../placement/plan.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { faultOfLabels } from "../../settings/cluster-settings.ts";
-import type { Replica } from "../../shard/replica.ts";
 import {
   type ClusterMetadata,
   NO_METADATA,

@@ -15,8 +15,8 @@ import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
 import { isEligible } from "../../placement/placement-node.ts";
 import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
 import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership, PlacedNode } from "../membership/membership.ts";
 import {
   type ClusterMetadata,

@@ -3,7 +3,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
 import type { Peers } from "../../peers/peers.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Requirements } from "../access/requirements.ts";
 import type { ClusterGossip } from "../cluster-gossip.ts";
 import type { Keyspaces } from "../keyspaces.ts";

@@ -1,9 +1,9 @@
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse, ErrorResponse, SetReplicas } from "../../../protocol/messages.ts";
 import { costOfSplit, failuresSurvivedBy } from "../../health/growth.ts";
+import { repliesNeeded } from "../../leaderless/core/replica-sets.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
-import { repliesNeeded } from "../../quorum/core/replica-sets.ts";
 import type { Membership } from "../membership/membership.ts";
 import { type ClusterMetadata, currentSettings, faultOf, groupsOf } from "../system/cluster-metadata.ts";
 import type { Proposal } from "../system/system-requests.ts";

@@ -1,5 +1,5 @@
 import { logIndex } from "../../../protocol/ids.ts";
-import type { Replica } from "../../shard/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { ReplicasDependencies } from "./replica-factory.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";
 
 export interface ReportDependencies {

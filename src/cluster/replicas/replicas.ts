@@ -10,11 +10,11 @@ import {
 import { type ShardRange, shardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { initialConfiguration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { type LogFloor, NO_FLOOR } from "../../raft/types.ts";
-import { emptyMeta, type GroupMeta, readMeta, shardsInMeta } from "../../shard/group-meta.ts";
-import type { ScanSnapshots } from "../../shard/read/scan-snapshots.ts";
-import type { Replica } from "../../shard/replica.ts";
-import type { GroupData } from "../../shard/state/group-data.ts";
-import type { KeyValueMachine } from "../../shard/state/key-value-machine.ts";
+import { emptyMeta, type GroupMeta, readMeta, shardsInMeta } from "../../replica/group-meta.ts";
+import type { ScanSnapshots } from "../../replica/read/scan-snapshots.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { GroupData } from "../../replica/state/group-data.ts";
+import type { KeyValueMachine } from "../../replica/state/key-value-machine.ts";
 import { firstVoters } from "../membership/membership.ts";
 import {
   groupsOf,

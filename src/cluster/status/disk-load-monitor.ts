@@ -1,5 +1,5 @@
 import type { DiskLoad } from "../../../protocol/client/status-messages.ts";
-import type { WritePacer } from "../../shard/write-pacer.ts";
+import type { WritePacer } from "../../replica/write-pacer.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 
 const WINDOW_MS = 60_000;

@@ -1,8 +1,8 @@
 import { savedMsOf } from "../../../protocol/import-marks.ts";
 import type { NodeStatus } from "../../../protocol/messages.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
-import type { GroupData } from "../../shard/state/group-data.ts";
-import { importMarkOf } from "../../shard/state/import-mark.ts";
+import type { GroupData } from "../../replica/state/group-data.ts";
+import { importMarkOf } from "../../replica/state/import-mark.ts";
 import { StorageError } from "../../storage/storage-error.ts";
 
 /** What the import marks of some groups say. `undefined`: they have none. */

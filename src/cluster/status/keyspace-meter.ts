@@ -2,9 +2,9 @@ import type { KeyspaceUsage, NodeKeyspaces } from "../../../protocol/client/keys
 import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import type { Clock } from "../../env/env.ts";
-import { shareOf } from "../../shard/limits/group-limits.ts";
-import { SECTIONS } from "../../shard/state/engine-keys.ts";
-import type { GroupData } from "../../shard/state/group-data.ts";
+import { shareOf } from "../../replica/limits/group-limits.ts";
+import { SECTIONS } from "../../replica/state/engine-keys.ts";
+import type { GroupData } from "../../replica/state/group-data.ts";
 import { StorageError } from "../../storage/storage-error.ts";
 import type { Keyspaces } from "../keyspaces.ts";
 

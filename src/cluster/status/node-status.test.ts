@@ -4,10 +4,10 @@ import type { ShardStatus } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
-import type { LogStore } from "../../shard/log/log-store.ts";
-import type { Replica } from "../../shard/replica.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
-import { RequestStats } from "../../shard/request-stats.ts";
+import type { LogStore } from "../../replica/log/log-store.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
+import { RequestStats } from "../../replica/request-stats.ts";
 import { nodeStatus } from "./node-status.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];

@@ -16,9 +16,9 @@ import type {
 } from "../../../protocol/messages.ts";
 import type { NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import type { Env, OwnCertificate } from "../../env/env.ts";
-import type { LogStore } from "../../shard/log/log-store.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
-import type { RequestStats } from "../../shard/request-stats.ts";
+import type { LogStore } from "../../replica/log/log-store.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
+import type { RequestStats } from "../../replica/request-stats.ts";
 import type { Engine, EngineStats } from "../../storage/engine.ts";
 import type { ClusterClock } from "../cluster-clock.ts";
 

@@ -21,16 +21,16 @@ import {
 } from "../../../protocol/requirements.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
-import type { User } from "../../security/user.ts";
-import { faultOfUser, type JoinToken, type UserCommand } from "../../security/user-facts.ts";
-import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
-import type { SplitRequest } from "../../shard/split/split-proposer.ts";
+import type { SplitRequest } from "../../replica/split/split-proposer.ts";
 import {
   faultOfKeyspace,
   type KeyspaceCommand,
   type KeyspaceMetadata,
   NO_KEYSPACES,
-} from "../../shard/state/keyspaces.ts";
+} from "../../replica/state/keyspaces.ts";
+import type { User } from "../../security/user.ts";
+import { faultOfUser, type JoinToken, type UserCommand } from "../../security/user-facts.ts";
+import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
 import { faultOfRestore, type RestorableMetadata, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
 

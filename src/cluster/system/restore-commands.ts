@@ -3,9 +3,9 @@ import { keyspaceId, type NodeId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { boolean, record, whole } from "../../../protocol/schema.ts";
+import { faultOfKeyspace, type KeyspaceFact, type KeyspaceMetadata } from "../../replica/state/keyspaces.ts";
+import { type ClusterRestore, RESTORE_REPLACED } from "../../replica/state/restore-state.ts";
 import { faultOfName, type User } from "../../security/user.ts";
-import { faultOfKeyspace, type KeyspaceFact, type KeyspaceMetadata } from "../../shard/state/keyspaces.ts";
-import { type ClusterRestore, RESTORE_REPLACED } from "../../shard/state/restore-state.ts";
 import { afterFunctionChange, type StoredFunctions } from "./stored-functions.ts";
 
 /** The part of the cluster metadata that these commands use. */

@@ -33,8 +33,8 @@ import {
 } from "../../../protocol/schema.ts";
 import { shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
+import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../replica/state/keyspaces.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
-import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../shard/state/keyspaces.ts";
 import type {
   ClusterMetadata,
   NodeFact,

@@ -4,8 +4,8 @@ import { keyspaceId, logIndex, type NodeId, nodeId } from "../../../protocol/ids
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
-import { CommandBatch, CommandBatchReader } from "../../shard/state/command-batch.ts";
+import { EntryBuffers } from "../../replica/log/entry-buffers.ts";
+import { CommandBatch, CommandBatchReader } from "../../replica/state/command-batch.ts";
 import {
   type ClusterMetadata,
   faultOf,

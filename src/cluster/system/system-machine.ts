@@ -7,10 +7,10 @@ import {
   shardsIn,
   widthOf,
 } from "../../../protocol/shard-range.ts";
+import type { CommandBatchReader } from "../../replica/state/command-batch.ts";
+import { afterCommand } from "../../replica/state/keyspaces.ts";
+import type { ResponseReceiver, StateMachine } from "../../replica/state/state-machine.ts";
 import { afterChange, afterToken } from "../../security/user-facts.ts";
-import type { CommandBatchReader } from "../../shard/state/command-batch.ts";
-import { afterCommand } from "../../shard/state/keyspaces.ts";
-import type { ResponseReceiver, StateMachine } from "../../shard/state/state-machine.ts";
 import {
   type ClusterMetadata,
   currentSettings,

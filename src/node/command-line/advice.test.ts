@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { FileError } from "../../env/env.ts";
+import { LogDamageError } from "../../replica/log/log-errors.ts";
 import { StartError } from "../../settings/start-error.ts";
-import { LogDamageError } from "../../shard/log/log-errors.ts";
 import { corrupt, StorageError } from "../../storage/storage-error.ts";
 import { adviceOn } from "./advice.ts";
 

@@ -1,6 +1,6 @@
 import { FileError } from "../../env/env.ts";
 import { LostEntriesError } from "../../raft/lost-entries.ts";
-import { LogDamageError } from "../../shard/log/log-errors.ts";
+import { LogDamageError } from "../../replica/log/log-errors.ts";
 import { StorageError } from "../../storage/storage-error.ts";
 
 const DAMAGED =

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { RespWriter } from "../../../protocol/resp/resp.ts";
-import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
+import { laggingLeader } from "../../../test/support/replica/lagging-leader.ts";
 import { createHash } from "../../data/hash.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { scanCollection } from "./collection-parts.ts";

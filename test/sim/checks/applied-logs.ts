@@ -3,7 +3,7 @@ import { type GroupId, groupOfShard, logIndex, shardId } from "../../../protocol
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
-import { CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
+import { CommandBatchReader } from "../../../src/replica/state/command-batch.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 export interface EntryPlace {

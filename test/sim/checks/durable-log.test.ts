@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { groupId, logIndex, nodeId, type Term, term } from "../../../protocol/ids.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
-import { LogStore } from "../../../src/shard/log/log-store.ts";
+import { LogStore } from "../../../src/replica/log/log-store.ts";
 import { inlineBackground } from "../../support/inline-background.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 import { DurableLog } from "./durable-log.ts";

@@ -4,7 +4,7 @@
  * others (votes, acknowledgements) with it.
  */
 import type { Term } from "../../../protocol/ids.ts";
-import { readItems } from "../../../src/shard/log/log-items.ts";
+import { readItems } from "../../../src/replica/log/log-items.ts";
 import {
   faultOfRecord,
   faultOfRecordHeader,

@@ -3,8 +3,8 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { storedBytesOf } from "../../../src/data/collection-header.ts";
 import { hasExpired } from "../../../src/data/deadlines.ts";
 import { endOf } from "../../../src/data/field-expiry.ts";
-import { decodeMeta } from "../../../src/shard/group-meta.ts";
-import { DATA_PREFIX_BYTES, EngineKeys, partsOf, SECTIONS } from "../../../src/shard/state/engine-keys.ts";
+import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import { DATA_PREFIX_BYTES, EngineKeys, partsOf, SECTIONS } from "../../../src/replica/state/engine-keys.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 interface Counts {

@@ -1,7 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Components } from "../../../src/node/components.ts";
-import { decodeMeta } from "../../../src/shard/group-meta.ts";
-import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/shard/state/engine-keys.ts";
+import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/replica/state/engine-keys.ts";
 
 /** Replicas with the same applied index must have the same digest. */
 export interface ReplicaDigest {

@@ -26,9 +26,9 @@ import {
   shardRange,
   shardsIn,
 } from "../../../protocol/shard-range.ts";
-import { decodeMeta } from "../../../src/shard/group-meta.ts";
-import type { Replica } from "../../../src/shard/replica.ts";
-import { spanOfShards } from "../../../src/shard/state/engine-keys.ts";
+import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
+import { spanOfShards } from "../../../src/replica/state/engine-keys.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { GroupHistory } from "./group-history.ts";
 

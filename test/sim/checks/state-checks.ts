@@ -25,7 +25,7 @@ import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { majority } from "../../../src/raft/quorum.ts";
-import type { Replica } from "../../../src/shard/replica.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { SimulatedProcess } from "../world/process.ts";
 import type { DurableGroup } from "./durable-log.ts";

@@ -10,14 +10,14 @@ import { usageOf } from "../../../src/data/collection-header.ts";
 import { fieldExpiryOf } from "../../../src/data/field-expiry.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
-import { decodeMeta } from "../../../src/shard/group-meta.ts";
+import { decodeMeta } from "../../../src/replica/group-meta.ts";
 import {
   DATA_PREFIX_BYTES,
   EngineKeys,
   pagePartsOf,
   partsOf,
   SECTIONS,
-} from "../../../src/shard/state/engine-keys.ts";
+} from "../../../src/replica/state/engine-keys.ts";
 
 interface Place {
   readonly shard: ShardId;

@@ -6,17 +6,17 @@ import { firstDeadlineOf } from "../../../src/data/field-expiry.ts";
 import { readUint } from "../../../src/lib/big-endian.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
-import { decodeMeta } from "../../../src/shard/group-meta.ts";
+import { decodeMeta } from "../../../src/replica/group-meta.ts";
 import {
   DATA_PREFIX_BYTES,
   EngineKeys,
   pageNumberOf,
   partsOf,
   SECTIONS,
-} from "../../../src/shard/state/engine-keys.ts";
-import { FIRST_REVISION } from "../../../src/shard/state/group-data.ts";
-import { decodeDump } from "../../../src/shard/state/machine-dump.ts";
-import { positionOf } from "../../../src/shard/state/positions.ts";
+} from "../../../src/replica/state/engine-keys.ts";
+import { FIRST_REVISION } from "../../../src/replica/state/group-data.ts";
+import { decodeDump } from "../../../src/replica/state/machine-dump.ts";
+import { positionOf } from "../../../src/replica/state/positions.ts";
 import { checkStoredTree } from "./stored-tree.ts";
 
 export interface StoredKeys {

@@ -14,9 +14,9 @@ import {
   type QuorumSettings,
   type QuorumWrite,
 } from "../../../protocol/messages.ts";
+import { stampAt } from "../../../src/leaderless/core/version.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
-import { stampAt } from "../../../src/quorum/core/version.ts";
 import type { Action } from "../../support/history.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { groupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
-import { spanOfShards } from "../../../src/shard/state/engine-keys.ts";
+import { spanOfShards } from "../../../src/replica/state/engine-keys.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { checkStoredKeys } from "../checks/stored-keys.ts";

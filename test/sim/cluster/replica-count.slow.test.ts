@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import type { Client } from "../../../src/client/cluster-client.ts";
-import { Repair } from "../../../src/quorum/repair.ts";
+import { Repair } from "../../../src/leaderless/repair.ts";
 import { keyOfEachShard } from "../../support/keys.ts";
 import { testSeed } from "../../support/seed.ts";
 import { fiveMachines, SHARDS } from "./five-machines.ts";

@@ -3,7 +3,7 @@ import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
 import { type GroupId, groupOfShard, nodeId, SYSTEM_GROUP, shardOfGroup } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
-import { CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
+import { CommandBatchReader } from "../../../src/replica/state/command-batch.ts";
 import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-faults.ts";
 
 const COORDINATOR_GROUP = groupOfShard(COORDINATOR_SHARD);

@@ -9,7 +9,7 @@ function unavailable(name: string, file: string, ...edits: readonly (readonly [s
   };
 }
 
-const HOST = "src/shard/replica-host.ts";
+const HOST = "src/replica/replica-host.ts";
 const FORWARDER = "src/routing/forwarding-queue.ts";
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
@@ -23,7 +23,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     [" || this.readOnlyReason !== undefined;", ";"],
     ["this.#handOverWhenFull(nowMs);", ""],
   ),
-  unavailable("deposed-leader-lets-its-writes-wait", "src/shard/replica.ts", [
+  unavailable("deposed-leader-lets-its-writes-wait", "src/replica/replica.ts", [
     "led || ++this.#deposedTicks >= this.#ticksToLearn",
     "led && this.#deposedTicks < 0",
   ]),
@@ -31,7 +31,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "if (this.#isTargetLost()) this.#abandonTarget();",
     "",
   ]),
-  unavailable("follower-trusts-a-leader-without-a-majority", "src/shard/read/read-path.ts", [
+  unavailable("follower-trusts-a-leader-without-a-majority", "src/replica/read/read-path.ts", [
     "Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));",
     "Math.ceil(nowMs - Math.max(nowMs, this.#followedAtMs(nowMs, message.to)));",
   ]),

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const BACKUP_MUTANTS: readonly Mutant[] = [
   mutant(
     "restore-uses-collection-ids-again",
-    "src/shard/write/restore-steps.ts",
+    "src/replica/write/restore-steps.ts",
     "Math.max(revision + 1, position + 1, revisionAt(nowMs))",
     "revision + 1",
   ),
@@ -28,13 +28,13 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "archive-ignores-locks",
-    "src/shard/feed/change-feed.ts",
+    "src/replica/feed/change-feed.ts",
     "locks?.sinceMs ?? Number.POSITIVE_INFINITY",
     "Number.POSITIVE_INFINITY",
   ),
   mutant(
     "lagging-archive-ignores-released-locks",
-    "src/shard/feed/change-feed.ts",
+    "src/replica/feed/change-feed.ts",
     "(locksChangedMs ?? -1) >= page.timeMs",
     "false",
   ),
@@ -44,7 +44,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     "this.timeMs = Math.max(this.timeMs, response.uint());",
     "response.uint();",
   ),
-  mutant("finish-keeps-the-log-time", "src/shard/write/group-write.ts", "? write.commitMs :", "? 0 :"),
+  mutant("finish-keeps-the-log-time", "src/replica/write/group-write.ts", "? write.commitMs :", "? 0 :"),
   mutant(
     "backup-does-not-wait-for-its-archive",
     "src/backup/take/target.ts",

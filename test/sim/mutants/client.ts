@@ -6,7 +6,7 @@ const RUNNER = "src/client/request-runner.ts";
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   mutant(
     "lagging-follower-reports-current-data",
-    "src/shard/read/read-path.ts",
+    "src/replica/read/read-path.ts",
     "    if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };\n",
     "",
   ),
@@ -18,7 +18,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "cut-off-leader-reports-current-data",
-    "src/shard/read/read-path.ts",
+    "src/replica/read/read-path.ts",
     "    this.noteCommit(commitIndex, this.#followedAtMs(nowMs));\n",
     "    this.noteCommit(commitIndex, Math.max(nowMs, this.#followedAtMs(nowMs)));\n",
   ),

@@ -1,7 +1,7 @@
 /** Bugs of requests and entries that wait for the disk. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const WRITE_QUEUE = "src/shard/write/write-queue.ts";
+const WRITE_QUEUE = "src/replica/write/write-queue.ts";
 
 export const COLD_DISK_MUTANTS: readonly Mutant[] = [
   mutant("parked-write-is-overtaken", WRITE_QUEUE, "this.#parked.waitBefore(write) ??", ""),
@@ -25,7 +25,7 @@ export const COLD_DISK_MUTANTS: readonly Mutant[] = [
   // The entry counts as applied, because a gap in the indexes would stop the node at once.
   mutant(
     "follower-applies-past-an-entry-that-waits",
-    "src/shard/replica.ts",
+    "src/replica/replica.ts",
     "proposed) === false) break;",
     "proposed) === false) {\nif (this.isLeader) break;\nthis.#apply(entry, nowMs, []);\ncontinue;\n}",
   ),

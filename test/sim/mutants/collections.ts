@@ -1,15 +1,15 @@
 /** Bugs of collections, of the expiry index and of blocking commands. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const TRANSACTION = "src/shard/write/write-transaction.ts";
-const EXECUTOR = "src/shard/write/executor.ts";
-const DATA = "src/shard/state/group-data.ts";
+const TRANSACTION = "src/replica/write/write-transaction.ts";
+const EXECUTOR = "src/replica/write/executor.ts";
+const DATA = "src/replica/state/group-data.ts";
 const DELETES_PAGES = "usage.id !== keptId && pageBytesOf(usage) > 0";
 
 export const COLLECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     "snapshot-without-collection-flags",
-    "src/shard/snapshot/snapshot-format.ts",
+    "src/replica/snapshot/snapshot-format.ts",
     "this.#writer.bool(isCollection);",
     "this.#writer.bool(false);",
   ),
@@ -34,7 +34,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   mutant("expiry-leaves-pages", TRANSACTION, DELETES_PAGES, `${DELETES_PAGES} && event !== EXPIRED`),
   mutant(
     "pending-copy-reads-its-changed-source",
-    "src/shard/write/pending-pages.ts",
+    "src/replica/write/pending-pages.ts",
     "return this.#pending(pending, keyspace, page) ?? ",
     "return (pending.copy && this.#pending(pending.copy.source, keyspace, page)) ?? this.#pending(pending, keyspace, page) ?? ",
   ),
@@ -53,7 +53,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   mutant("split-forgets-dependents", DATA, "upper.withDependents = new Set(", "void new Set("),
   mutant(
     "restart-forgets-dependents",
-    "src/shard/state/key-value-machine.ts",
+    "src/replica/state/key-value-machine.ts",
     "data.withDependents = new Set(withDependents);",
     "",
   ),

@@ -71,15 +71,15 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "only-holder-of-a-shard-is-not-waited-for":
       "a removed node that may hold the only replica of a shard is waited for",
   },
-  "src/quorum/core/record.test.ts": {
+  "src/leaderless/core/record.test.ts": {
     "concurrent-value-is-taken-for-a-replaced-one":
       "siblings keep each value that no write or deletion has seen",
   },
-  "src/quorum/key-writer.test.ts": {
+  "src/leaderless/key-writer.test.ts": {
     "new-value-inherits-an-earlier-deadline": "writes a value that does not inherit the earlier deadline",
     "pipelined-write-overtakes-an-earlier-one": "while other nodes write the key",
   },
-  "src/quorum/quorum-host.test.ts": {
+  "src/leaderless/quorum-host.test.ts": {
     "count-is-sent-before-it-is-durable": "no replica gets a count that a crash of its node could still undo",
     "hint-counts-as-an-answer": "was acknowledged by replicas that have it, not by late answers from",
     "write-does-not-read-first": "a node that does not learn the new replicas soon refuses, so that",
@@ -92,10 +92,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "sum-of-a-counter-begins-anew-with-the-same-actor":
       "a node that has deleted its data does not begin its sum anew",
   },
-  "src/quorum/read-repair.test.ts": {
+  "src/leaderless/read-repair.test.ts": {
     "read-does-not-write-back": "a read at quorum responds only when a majority has its result",
   },
-  "src/quorum/stale-replicas.test.ts": {
+  "src/leaderless/stale-replicas.test.ts": {
     "replica-that-missed-its-removal-keeps-its-data":
       "a voter that has missed its removal does not bring deleted keys back",
   },
@@ -158,7 +158,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "stopping-node-reports-too-many-clients":
       "a connection that was accepted while the server stopped is closed",
   },
-  "src/shard/log/log-store.test.ts": {
+  "src/replica/log/log-store.test.ts": {
     "new-segment-without-votes": "segments are deleted when no group needs them",
     "failed-sync-is-ignored": "a failed sync is final, even if it reports a full disk",
     "segments-are-deleted-before-their-marks-are-durable":
@@ -166,24 +166,24 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "recorded-log-end-is-ignored": "damage before the noted end is found, even in the last record",
     "tail-of-a-replaced-log-counts-as-damage": "a snapshot replaces all entries, also later ones",
   },
-  "src/shard/read/read-queue.test.ts": {
+  "src/replica/read/read-queue.test.ts": {
     "reads-before-they-are-applied": "a read waits for its round, then until its index is applied",
   },
-  "src/shard/read/stated-age.test.ts": {
+  "src/replica/read/stated-age.test.ts": {
     "follower-trusts-a-leader-without-a-majority":
       "a follower that only reaches a leader without a majority states the",
   },
-  "src/shard/replica-host.test.ts": {
+  "src/replica/replica-host.test.ts": {
     "restart-forgets-an-unfinished-removal":
       "is deleted at the next start if the node died before its data was",
     "node-without-room-for-tables-keeps-its-shards":
       "a node with a full disk hands over all leaderships, as soon as others",
   },
-  "src/shard/replica-removals.test.ts": {
+  "src/replica/replica-removals.test.ts": {
     "replica-is-deleted-before-the-note-is-durable":
       "data is deleted after the first note is durable, and the second note",
   },
-  "src/shard/replica.test.ts": {
+  "src/replica/replica.test.ts": {
     "sessions-are-not-in-the-tables": "the sealed meta covers the applied entries",
     "old-log-survives-a-snapshot-and-a-crash": "begins its log behind the snapshot",
     "snapshot-counts-before-it-is-durable": "until an installed snapshot is durable, the log stays and only",
@@ -196,27 +196,27 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "deposed-leader-lets-its-writes-wait":
       "a leader that hears no majority steps down, and answers the writes in",
   },
-  "src/shard/seal-tracker.test.ts": {
+  "src/replica/seal-tracker.test.ts": {
     "engine-drops-by-the-latest-log": "the time that all shards have passed is the earliest of their flushed",
     "removed-replica-is-sealed": "the seal of a removed replica does not count for its successor",
   },
-  "src/shard/snapshot/snapshot-exchange.test.ts": {
+  "src/replica/snapshot/snapshot-exchange.test.ts": {
     "lost-snapshot-parts-go-unnoticed": "takes each part once and in order",
     "abandoned-stream-leaves-its-data": "has all entries in the inactive generation, and the group's state",
     "parts-lost-in-a-disconnect-are-not-resent": "still repeats parts shortly before it gives up",
     "part-is-dropped-before-its-acknowledgement": "repeats unacknowledged parts",
   },
-  "src/shard/snapshot/snapshot-format.test.ts": {
+  "src/replica/snapshot/snapshot-format.test.ts": {
     "snapshot-refuses-the-longest-key": "the longest key",
   },
-  "src/shard/snapshot/snapshot-streams.test.ts": {
+  "src/replica/snapshot/snapshot-streams.test.ts": {
     "new-stream-continues-an-abandoned-one":
       "a repeated beginning of an old stream does not replace the current one",
   },
-  "src/shard/state/keyspaces.test.ts": {
+  "src/replica/state/keyspaces.test.ts": {
     "keyspace-id-is-reused": "a number cannot",
   },
-  "src/shard/state/split-machine.test.ts": {
+  "src/replica/state/split-machine.test.ts": {
     "child-forgets-the-latest-deadline": "its keys may have deadlines",
     "parent-refuses-a-retry-over-several-shards":
       "the child answers a retry whose keys the split has separated, and",
@@ -225,7 +225,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "a narrower snapshot deletes the upper shards, and a wider one is",
     "write-does-not-pin": "a step over several shards pins the only group, and a snapshot keeps",
   },
-  "src/shard/write/executor.test.ts": {
+  "src/replica/write/executor.test.ts": {
     "effects-are-logged-below-level-3": "the first write gets the revision",
     "splice-edits-an-expired-value": "transactions match a model",
     "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
@@ -235,7 +235,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "legacy-commands-miss-native-writes": "at level 2, a command sees a native write that precedes it in its",
     "retry-causes-an-event": "the retry of a put logs nothing",
   },
-  "src/shard/write/proposals.test.ts": {
+  "src/replica/write/proposals.test.ts": {
     "answers-for-another-leaders-entry": "in the order of their commands",
   },
   "test/sim/cluster/coordinator-failures.slow.test.ts": {
@@ -290,14 +290,14 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "kept-collection-survives-a-term": "after another node has led meanwhile",
     "kept-collection-survives-a-flush": "after it was copied, flushed and written again",
   },
-  "src/shard/write/field-expiry.test.ts": {
+  "src/replica/write/field-expiry.test.ts": {
     "field-expiry-forgets-a-hash": "the limit on removals holds for all hashes together",
     "field-expiry-keeps-its-row": "with caches of 4096 pages, expiring fields match",
     "field-expires-by-the-leaders-clock": "a read waits for the log if a field has expired",
     "hash-outlives-its-last-field": "a hash whose fields have all expired",
     "edited-field-deadline-is-not-noted": "the group knows its latest deadline",
   },
-  "src/shard/write/write-transaction.test.ts": {
+  "src/replica/write/write-transaction.test.ts": {
     "kept-collection-survives-a-restore": "a step of a restore makes the leader forget",
     "resident-page-survives-a-put": "an edited page is read correctly after its eviction",
     "long-read-lacks-resident-pages": "a snapshot has the pages that were resident",

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const DISK_DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant(
     "recorded-log-end-is-ignored",
-    "src/shard/log/log-recovery.ts",
+    "src/replica/log/log-recovery.ts",
     "if (durableEnd.number === number && reader.tail < durableEnd.offset) {",
     "if (durableEnd.number === number && reader.tail < 0) {",
   ),

@@ -4,19 +4,19 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const EXPIRY_MUTANTS: readonly Mutant[] = [
   mutant(
     "snapshot-without-deadlines",
-    "src/shard/snapshot/snapshot-sender.ts",
+    "src/replica/snapshot/snapshot-sender.ts",
     "DATA_PREFIX_BYTES), iterator)",
     "DATA_PREFIX_BYTES), { value: iterator.value, expiresAt: 0, revision: iterator.revision, isCollection: false })",
   ),
   mutant(
     "reads-expire-by-the-leaders-clock",
-    "src/shard/read/read-path.ts",
+    "src/replica/read/read-path.ts",
     "time.checksClockExpiry = checksClockExpiry && time.clockMs > time.logMs;",
     "time.checksClockExpiry = false;\n      time.logMs = Math.max(time.logMs, time.clockMs);",
   ),
   mutant(
     "engine-drops-by-the-latest-log",
-    "src/shard/seal-tracker.ts",
+    "src/replica/seal-tracker.ts",
     "if (group !== SYSTEM_GROUP && timeMs < earliest) earliest = timeMs;",
     "if (group !== SYSTEM_GROUP) earliest = Math.max(earliest === Number.POSITIVE_INFINITY ? 0 : earliest, timeMs);",
   ),
@@ -35,14 +35,14 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "field-expiry-forgets-a-hash",
-    "src/shard/write/executor.ts",
+    "src/replica/write/executor.ts",
     "expiry.putBack(positionOf(shard, keyspace), deadline, key);",
     ";",
   ),
   mutant("field-expiry-keeps-its-row", "src/data/collection.ts", " || movesRow", ""),
   mutant(
     "field-expires-by-the-leaders-clock",
-    "src/shard/read/read-transaction.ts",
+    "src/replica/read/read-transaction.ts",
     "mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)",
     "false",
   ),
@@ -54,13 +54,13 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "edited-field-deadline-is-not-noted",
-    "src/shard/state/group-data.ts",
+    "src/replica/state/group-data.ts",
     "this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);",
     "",
   ),
   mutant(
     "counter-misses-an-expiry",
-    "src/shard/state/group-data.ts",
+    "src/replica/state/group-data.ts",
     "this.#delete(this.#replace(this.#changing(mutation)));",
     `if (mutation.event === "expired") this.#buffer.delete(this.#replace(this.#changing(mutation)));
         else this.#delete(this.#replace(this.#changing(mutation)));`,

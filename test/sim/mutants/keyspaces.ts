@@ -4,13 +4,13 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const KEYSPACE_MUTANTS: readonly Mutant[] = [
   mutant(
     "keyspaces-share-their-keys",
-    "src/shard/state/engine-keys.ts",
+    "src/replica/state/engine-keys.ts",
     "scratch[at] = keyspace ?? 0;",
     "scratch[at] = 0;",
   ),
   mutant(
     "keyspace-id-is-reused",
-    "src/shard/state/keyspaces.ts",
+    "src/replica/state/keyspaces.ts",
     '{ id: next, name, mode: "raft",',
     '{ id: keyspaceId(1 + (live.at(-1)?.id ?? 0)), name, mode: "raft",',
   ),

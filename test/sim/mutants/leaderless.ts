@@ -1,10 +1,10 @@
 /** Bugs of leaderless keyspaces. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const WRITES = "src/quorum/write-coordinator.ts";
-const WRITER = "src/quorum/key-writer.ts";
-const REPLICA = "src/quorum/replica.ts";
-const SERVICE = "src/quorum/quorum-service.ts";
+const WRITES = "src/leaderless/write-coordinator.ts";
+const WRITER = "src/leaderless/key-writer.ts";
+const REPLICA = "src/leaderless/replica.ts";
+const SERVICE = "src/leaderless/quorum-service.ts";
 
 export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -28,7 +28,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   {
     name: "new-value-inherits-an-earlier-deadline",
-    file: "src/quorum/core/record-format.ts",
+    file: "src/leaderless/core/record-format.ts",
     edits: [
       {
         find: "stampOfRegister(record) : latestOf(decodeRecord(record));",
@@ -38,7 +38,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   },
   mutant(
     "pipelined-write-overtakes-an-earlier-one",
-    "src/quorum/read-rounds.ts",
+    "src/leaderless/read-rounds.ts",
     "queue.writes.push(write);",
     "queue.writes.unshift(write);",
   ),
@@ -62,13 +62,13 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "deletion-is-forgotten-before-all-replicas-have-it",
-    "src/quorum/repair.ts",
+    "src/leaderless/repair.ts",
     "return Math.min(through, oldEnough) as Stamp;",
     "return Math.max(through, oldEnough) as Stamp;",
   ),
   mutant(
     "read-does-not-write-back",
-    "src/quorum/read-coordinator.ts",
+    "src/leaderless/read-coordinator.ts",
     "if (!promises || !this.#disagree(read)) {",
     "if (!promises || read.id >= 0) {",
   ),
@@ -92,7 +92,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "replica-that-missed-its-removal-keeps-its-data",
-    "src/quorum/stale-replicas.ts",
+    "src/leaderless/stale-replicas.ts",
     "served < memberSince(shard)",
     "memberSince(shard) < 0",
   ),
@@ -111,13 +111,13 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "returned-replica-trusts-outdated-members",
-    "src/shard/replica.ts",
+    "src/replica/replica.ts",
     "return this.#core.hasFormerLog;",
     "return this.#core.commitIndex >= 0;",
   ),
   mutant(
     "concurrent-value-is-taken-for-a-replaced-one",
-    "src/quorum/core/siblings.ts",
+    "src/leaderless/core/siblings.ts",
     "const onlyA = a.values.filter((value) => !has(b, value) && !covers(b.seen, value));",
     "const onlyA: Sibling[] = [];",
   ),
@@ -129,7 +129,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "late-attempt-is-stamped-as-a-new-write",
-    "src/quorum/stamps.ts",
+    "src/leaderless/stamps.ts",
     "return limit === undefined || stamp <= limit ||",
     "return stamp > 0 ||",
   ),

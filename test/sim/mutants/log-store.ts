@@ -1,7 +1,7 @@
 /** Bugs of the Raft log on disk, and of what depends on it. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const LOG_STORE = "src/shard/log/log-store.ts";
+const LOG_STORE = "src/replica/log/log-store.ts";
 
 export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -36,19 +36,19 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "overwritten-tail-stays",
-    "src/shard/log/group-log.ts",
+    "src/replica/log/group-log.ts",
     "    this.#slots.length = place;\n    this.#slots.push(slot);\n",
     "    this.#slots[place] = slot;\n",
   ),
   mutant(
     "log-is-compacted-before-the-tables-are-durable",
-    "src/shard/replica.ts",
+    "src/replica/replica.ts",
     "logIndex(Math.min(flushedIndex, needed, ",
     "logIndex(Math.min(needed, ",
   ),
   mutant(
     "snapshot-counts-before-it-is-durable",
-    "src/shard/snapshot/snapshot-installer.ts",
+    "src/replica/snapshot/snapshot-installer.ts",
     "const installing = { output, isDurable: false };\n",
     "const installing = { output, isDurable: true };\n    done();\n",
   ),

@@ -1,10 +1,10 @@
 /** Bugs of the resident pages of every replica, and of the collections that a leader keeps decoded. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const DATA = "src/shard/state/group-data.ts";
-const EXECUTOR = "src/shard/write/executor.ts";
-const KEPT = "src/shard/write/kept-collections.ts";
-const TRANSACTION = "src/shard/write/write-transaction.ts";
+const DATA = "src/replica/state/group-data.ts";
+const EXECUTOR = "src/replica/write/executor.ts";
+const KEPT = "src/replica/write/kept-collections.ts";
+const TRANSACTION = "src/replica/write/write-transaction.ts";
 
 export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -17,7 +17,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant("seal-lacks-resident-pages", DATA, "this.#buffer.beforeSeal();", "this.#buffer.absorbedBytes = 0;"),
   mutant(
     "raft-snapshot-lacks-resident-pages",
-    "src/shard/snapshot/group-space.ts",
+    "src/replica/snapshot/group-space.ts",
     "this.#group.writeBack();",
     "",
   ),
@@ -30,7 +30,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant("long-read-sees-resident-pages", DATA, "snapshot === undefined\n", "true\n"),
   mutant(
     "resident-pages-survive-a-raft-snapshot",
-    "src/shard/state/group-data.ts",
+    "src/replica/state/group-data.ts",
     "this.writeBack();\n    this.counters.restore(counters);",
     "this.counters.restore(counters);",
   ),
@@ -45,17 +45,17 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "resident-pages-survive-their-replica",
-    "src/shard/replica-host.ts",
+    "src/replica/replica-host.ts",
     "this.#deps.buffer.beforeSeal();",
     "",
   ),
   mutant(
     "evicted-page-is-not-written",
-    "src/shard/state/resident-pages.ts",
+    "src/replica/state/resident-pages.ts",
     "} else this.#evict(frame);",
     "} else this.#free(frame);",
   ),
-  mutant("hot-pages-cause-no-seal", "src/shard/state/apply-buffer.ts", " + this.absorbedBytes", ""),
+  mutant("hot-pages-cause-no-seal", "src/replica/state/apply-buffer.ts", " + this.absorbedBytes", ""),
   mutant(
     "kept-collection-survives-a-rollback",
     TRANSACTION,
@@ -97,7 +97,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "overlay-repeats-an-applied-edit",
-    "src/shard/write/pending-value.ts",
+    "src/replica/write/pending-value.ts",
     "this.#edits = this.#edits.filter(({ revision }) => revision > applied);",
     "if (this.#edits.every(({ revision }) => revision <= applied)) this.#edits = [];",
   ),

@@ -45,7 +45,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "tail-of-a-replaced-log-counts-as-damage",
-    "src/shard/log/log-store.ts",
+    "src/replica/log/log-store.ts",
     "    writeRestarted(this.#gathering, group, index, term);\n",
     "    writeCompacted(this.#gathering, group, index, term);\n",
   ),
@@ -57,7 +57,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "leader-serves-expired-keys-during-transfer",
-    "src/shard/read/read-path.ts",
+    "src/replica/read/read-path.ts",
     "    for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());\n",
     "    this.#serve(reads, false, this.#deps.clock.nowMs(), { bytesLeft: 1 << 20 });\n",
   ),

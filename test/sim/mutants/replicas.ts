@@ -10,7 +10,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "term-is-deleted-with-the-replica",
-    "src/shard/log/group-log.ts",
+    "src/replica/log/group-log.ts",
     "this.hardState = { ...this.hardState, commit: INDEX_ZERO };",
     "this.hardState = EMPTY_HARD_STATE;",
   ),
@@ -22,19 +22,19 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "replica-is-deleted-before-the-note-is-durable",
-    "src/shard/replica-removals.ts",
+    "src/replica/replica-removals.ts",
     "    this.#noted.push(group);\n",
     "    this.#clear([group]);\n",
   ),
   mutant(
     "restart-forgets-an-unfinished-removal",
-    "src/shard/replica-host.ts",
+    "src/replica/replica-host.ts",
     "if (this.#deps.logStore.group(group).mustClear) this.#removals.resume(group);",
     "",
   ),
   mutant(
     "uncommitted-configuration-is-reported",
-    "src/shard/member-changes.ts",
+    "src/replica/member-changes.ts",
     " || index > appliedIndex",
     "",
   ),
@@ -55,7 +55,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   // only delays the expiry of keys.
   mutant(
     "removed-replica-is-sealed",
-    "src/shard/seal-tracker.ts",
+    "src/replica/seal-tracker.ts",
     "    this.#replicas.delete(replica);\n",
     "",
   ),

@@ -1,25 +1,25 @@
 /** Bugs of sessions, of commands and of the responses that clients get. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const SESSIONS = "src/shard/state/sessions.ts";
+const SESSIONS = "src/replica/state/sessions.ts";
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
   mutant("retried-write-happens-again", SESSIONS, "    session.responses.set(stamp.sequence, kept);\n", ""),
   mutant(
     "sessions-are-not-in-the-tables",
-    "src/shard/applied-state.ts",
+    "src/replica/applied-state.ts",
     "      dump: this.#deps.machine.dump(),\n      generation:",
     "      dump: null,\n      generation:",
   ),
   mutant(
     "sessions-are-not-in-the-snapshot",
-    "src/shard/applied-state.ts",
+    "src/replica/applied-state.ts",
     "    this.#deps.machine.restore(head.dump);\n",
     "",
   ),
   mutant(
     "entries-are-applied-by-the-nodes-own-clock",
-    "src/shard/applied-state.ts",
+    "src/replica/applied-state.ts",
     "reader.timeMs = this.#logTimeMs;",
     "reader.timeMs = Math.floor(this.#deps.clock.wallMs());",
   ),
@@ -37,13 +37,13 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "answers-for-another-leaders-entry",
-    "src/shard/write/proposals.ts",
+    "src/replica/write/proposals.ts",
     "      if (first.term === entryTerm) {\n        if (first.index !== index) return undefined;\n",
     "      if (first.index === index) {\n",
   ),
   mutant(
     "reads-before-they-are-applied",
-    "src/shard/read/read-queue.ts",
+    "src/replica/read/read-queue.ts",
     "if (index === undefined || index > applied) continue;",
     "if (index === undefined || index > applied + 1) continue;",
   ),
@@ -61,7 +61,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "command-misses-the-previous-write",
-    "src/shard/state/apply-buffer.ts",
+    "src/replica/state/apply-buffer.ts",
     "    this.commit();\n    return this.#engine;",
     "    return this.#engine;",
   ),

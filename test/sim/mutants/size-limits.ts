@@ -10,13 +10,13 @@ export const SIZE_LIMIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "eviction-is-logged-as-a-delete",
-    "src/shard/write/executor.ts",
+    "src/replica/write/executor.ts",
     "delete(key, EVICTED)",
     'delete(key, "del")',
   ),
   mutant(
     "stored-counter-lacks-its-bytes",
-    "src/shard/state/key-counter.ts",
+    "src/replica/state/key-counter.ts",
     "return [this.keys, this.bytes,",
     "return [this.keys, 0,",
   ),

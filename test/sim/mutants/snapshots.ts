@@ -4,8 +4,8 @@
  */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const RECEIVER = "src/shard/snapshot/snapshot-receiver.ts";
-const SENDER = "src/shard/snapshot/snapshot-sender.ts";
+const RECEIVER = "src/replica/snapshot/snapshot-receiver.ts";
+const SENDER = "src/replica/snapshot/snapshot-sender.ts";
 const NO_DIGEST = { find: "if (digest !== part.digest) {", replace: "if (digest === -1) {" };
 
 export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
@@ -49,25 +49,25 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "log-restarts-before-the-snapshot-is-durable",
-    "src/shard/snapshot/snapshot-installer.ts",
+    "src/replica/snapshot/snapshot-installer.ts",
     "    this.#installing = installing;\n",
     "    this.#installing = installing;\n    installing.isDurable = true;\n    done();\n",
   ),
   mutant(
     "old-log-survives-a-snapshot-and-a-crash",
-    "src/shard/replica-recovery.ts",
+    "src/replica/replica-recovery.ts",
     "if (base.index > log.compacted.index && log.term(base.index) !== base.term) {",
     "if (base.index < 0) {",
   ),
   mutant(
     "active-generation-is-not-persisted",
-    "src/shard/applied-state.ts",
+    "src/replica/applied-state.ts",
     "generation: this.#deps.space?.generation ?? 0,",
     "generation: 0,",
   ),
   mutant(
     "snapshot-refuses-the-longest-key",
-    "src/shard/snapshot/snapshot-format.ts",
+    "src/replica/snapshot/snapshot-format.ts",
     "ENGINE_LIMITS.keyBytesMax - DATA_PREFIX_BYTES",
     "65_535",
   ),

@@ -1,14 +1,14 @@
 /** Bugs in the split of a group. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const REPLICA = "src/shard/replica.ts";
+const REPLICA = "src/replica/replica.ts";
 const REPLICAS = "src/cluster/replicas/replicas.ts";
-const SPLITTER = "src/shard/split/splitter.ts";
-const PROPOSER = "src/shard/split/split-proposer.ts";
-const MACHINE = "src/shard/state/key-value-machine.ts";
-const DATA = "src/shard/state/group-data.ts";
-const READER = "src/shard/read/group-reader.ts";
-const EXECUTOR = "src/shard/write/executor.ts";
+const SPLITTER = "src/replica/split/splitter.ts";
+const PROPOSER = "src/replica/split/split-proposer.ts";
+const MACHINE = "src/replica/state/key-value-machine.ts";
+const DATA = "src/replica/state/group-data.ts";
+const READER = "src/replica/read/group-reader.ts";
+const EXECUTOR = "src/replica/write/executor.ts";
 
 export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -29,7 +29,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant("child-uses-generation-0", SPLITTER, "const { generation } = space!;", "const generation = 0;"),
   mutant(
     "child-loses-its-sessions",
-    "src/shard/state/group-sessions.ts",
+    "src/replica/state/group-sessions.ts",
     "return new GroupSessions(at,",
     "for (const table of upper) for (const { id } of table.list()) table.evict(id);\nreturn new GroupSessions(at,",
   ),
@@ -41,7 +41,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "parent-executes-writes-after-it-proposed-a-split",
-    "src/shard/write/write-queue.ts",
+    "src/replica/write/write-queue.ts",
     "if (command === undefined) return index;\n",
     'if (command === undefined) return index;\nif (command.kind !== "split") ',
   ),
@@ -71,7 +71,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "removed-parent-deletes-its-former-range",
-    "src/shard/replica-host.ts",
+    "src/replica/replica-host.ts",
     "begin(replica.group, replica.shards)",
     "begin(replica.group, { ...replica.shards, end: replica.shards.end + 1 })",
   ),
@@ -90,7 +90,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "child-is-built-while-the-parent-covers-it",
-    "src/shard/replica-host.ts",
+    "src/replica/replica-host.ts",
     "shard < replica.shards.end || replica.isInstalling",
     "replica.isInstalling",
   ),

@@ -3,9 +3,9 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const GENERATION = "src/coordinator/generation.ts";
 const FETCHED_KEYS = "src/coordinator/fetched-keys.ts";
-const PARTICIPANT = "src/shard/locks/participant.ts";
-const MACHINE = "src/shard/state/key-value-machine.ts";
-const SCOPE = "src/shard/group-scope.ts";
+const PARTICIPANT = "src/replica/locks/participant.ts";
+const MACHINE = "src/replica/state/key-value-machine.ts";
+const SCOPE = "src/replica/group-scope.ts";
 const SCHEDULER = "src/server/redis/connection/scheduler.ts";
 
 const FINISH_RECORDS = "for (const record of records) this.finisher.add(record);";
@@ -97,7 +97,7 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   mutant("lock-overtakes-a-finish", PARTICIPANT, "if (this.locks.isHeldByOther(id))", "if (false)"),
   mutant(
     "batches-starve-a-read",
-    "src/shard/replica.ts",
+    "src/replica/replica.ts",
     "this.#behindWaitingReads(request), sink",
     "request, sink",
   ),
@@ -117,20 +117,20 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   ),
   mutant(
     "expiry-deletes-a-locked-key",
-    "src/shard/write/executor.ts",
+    "src/replica/write/executor.ts",
     "const isLocked = this.locks.hasKey(shard, keyspace, key);",
     "const isLocked = false;",
   ),
   mutant("expiry-forgets-a-locked-key", MACHINE, "data.expiry.retrySkipped();", ";"),
   mutant(
     "read-ignores-locks",
-    "src/shard/read/group-reader.ts",
+    "src/replica/read/group-reader.ts",
     "        transaction.scope.respect(locks);",
     "",
   ),
   mutant(
     "lone-voter-ignores-locks",
-    "src/shard/read/read-path.ts",
+    "src/replica/read/read-path.ts",
     "this.#read(home, request, 0, this.#timeOfRead(true))",
     'this.#read(home, { ...request, consistency: "stale" }, 0, this.#timeOfRead(true))',
   ),
@@ -138,13 +138,13 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   mutant("pcall-hides-a-lock", SCOPE, "this.#obstacle ??= obstacle;", ""),
   mutant(
     "kept-collection-ignores-a-lock",
-    "src/shard/write/write-transaction.ts",
+    "src/replica/write/write-transaction.ts",
     "this.#kept.find(this.scope.useKey(key),",
     "this.#kept.find((this.scope.respect(undefined), this.scope.useKey(key)),",
   ),
   mutant(
     "write-overtakes-one-that-waits-for-a-lock",
-    "src/shard/write/write-queue.ts",
+    "src/replica/write/write-queue.ts",
     "this.#locked?.holdsBack(write)",
     "false",
   ),
@@ -153,7 +153,7 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
 const OF_READS: readonly Mutant[] = [
   mutant(
     "double-read-ignores-deletes",
-    "src/shard/read/read-transaction.ts",
+    "src/replica/read/read-transaction.ts",
     "this.#data.watched(shard).deletedAt",
     "0",
   ),

@@ -6,7 +6,7 @@ const FORWARDER = "src/routing/forwarder.ts";
 export const WAITING_MUTANTS: readonly Mutant[] = [
   mutant(
     "write-queue-is-unbounded",
-    "src/shard/replica.ts",
+    "src/replica/replica.ts",
     "if (writes.isFull) {",
     "if (writes.waiting < 0) {",
   ),

@@ -1,8 +1,8 @@
 /** Bugs of watches and conditional transactions. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const FEED = "src/shard/feed/change-feed.ts";
-const PAGES = "src/shard/feed/log-pages.ts";
+const FEED = "src/replica/feed/change-feed.ts";
+const PAGES = "src/replica/feed/log-pages.ts";
 const ROUTER = "src/routing/feed-router.ts";
 const READER = "src/watch/feed-reader.ts";
 const CONDITIONS = "src/data/revisions.ts";
@@ -17,7 +17,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   // The feed reads only effects, so a retry or a failed condition can cause an event only by logging a mutation.
   mutant(
     "retry-causes-an-event",
-    "src/shard/write/executor.ts",
+    "src/replica/write/executor.ts",
     "    if (remembered !== undefined) return remembered;\n",
     `    if (remembered !== undefined && request.kind === "put") {
       const current = this.#transaction.get(request.key);
@@ -52,13 +52,13 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "flush-wakes-no-watcher",
-    "src/shard/feed/waiting-reads.ts",
+    "src/replica/feed/waiting-reads.ts",
     "    if (isCleared) for (const read of this.#reads.keys()) this.#wake(read);\n",
     "",
   ),
   mutant(
     "expiry-causes-no-event",
-    "src/shard/feed/key-change.ts",
+    "src/replica/feed/key-change.ts",
     'EXPIRED ? "expire" : "delete"',
     'EXPIRED ? undefined : "delete"',
   ),
@@ -103,7 +103,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   mutant(
     "start-position-is-taken-after-the-scan",
-    "src/shard/feed/key-listing.ts",
+    "src/replica/feed/key-listing.ts",
     "  return page(cursor.index, writer.view(), rest &&",
     "  return page(applied + 1, writer.view(), rest &&",
   ),

@@ -1,13 +1,13 @@
 /** Bugs of the leader's executor and overlay, and of the effects that it logs. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const QUEUE = "src/shard/write/write-queue.ts";
-const EXECUTOR = "src/shard/write/executor.ts";
-const LEGACY = "src/shard/legacy/legacy-executor.ts";
-const OVERLAY = "src/shard/write/overlay.ts";
-const TRANSACTION = "src/shard/write/write-transaction.ts";
-const DATA = "src/shard/state/group-data.ts";
-const SENDER = "src/shard/snapshot/snapshot-sender.ts";
+const QUEUE = "src/replica/write/write-queue.ts";
+const EXECUTOR = "src/replica/write/executor.ts";
+const LEGACY = "src/replica/legacy/legacy-executor.ts";
+const OVERLAY = "src/replica/write/overlay.ts";
+const TRANSACTION = "src/replica/write/write-transaction.ts";
+const DATA = "src/replica/state/group-data.ts";
+const SENDER = "src/replica/snapshot/snapshot-sender.ts";
 
 const UPGRADE_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -100,7 +100,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "snapshot-without-revisions",
-    "src/shard/snapshot/snapshot-format.ts",
+    "src/replica/snapshot/snapshot-format.ts",
     "if (revision !== 0) {",
     "if (false) {",
   ),
@@ -112,7 +112,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "revision-counter-is-not-restored",
-    "src/shard/state/key-value-machine.ts",
+    "src/replica/state/key-value-machine.ts",
     "    data.revision = revision;\n",
     "",
   ),

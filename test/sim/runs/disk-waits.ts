@@ -1,5 +1,5 @@
-import { ApplyLookAhead } from "../../../src/shard/disk/apply-look-ahead.ts";
-import { Parked } from "../../../src/shard/disk/parked.ts";
+import { ApplyLookAhead } from "../../../src/replica/disk/apply-look-ahead.ts";
+import { Parked } from "../../../src/replica/disk/parked.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { Random } from "../../../src/lib/prng.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
+import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/replica/snapshot/snapshot-format.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
-import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/shard/snapshot/snapshot-format.ts";
 import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { ColdProfile } from "./cold-profile.ts";

@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/lib/prng.ts";
+import { DEFAULT_FEED_SIZES } from "../../../src/replica/feed/feed-sizes.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
-import { DEFAULT_FEED_SIZES } from "../../../src/shard/feed/feed-sizes.ts";
 import { DAMAGING, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Profile } from "./profile.ts";
 

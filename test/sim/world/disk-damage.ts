@@ -6,8 +6,8 @@
  * write that a power loss cut short, so acknowledged entries may be lost with it (`docs/internals/formats/raft-log.md`).
  */
 import type { Random } from "../../../src/lib/prng.ts";
-import { DurableEnd } from "../../../src/shard/log/durable-end.ts";
-import { previousEnd, readSegment } from "../../../src/shard/log/log-segment.ts";
+import { DurableEnd } from "../../../src/replica/log/durable-end.ts";
+import { previousEnd, readSegment } from "../../../src/replica/log/log-segment.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 
 const BLOCK_BYTES = 512;

@@ -6,7 +6,7 @@ import { expect } from "bun:test";
 import { type GroupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
-import type { Replica } from "../../../src/shard/replica.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { BatchChecks, remainderOf } from "../checks/batch-checks.ts";
 import { shardOf } from "../clients/keys.ts";

@@ -4,7 +4,7 @@ import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { systemClock } from "../../../env/system-clock.ts";
-import { Replica } from "../../../shard/replica.ts";
+import { Replica } from "../../../replica/replica.ts";
 
 const start = serverPerTest();
 const CALL = "return redis.pcall(unpack(ARGV))";

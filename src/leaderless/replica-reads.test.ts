@@ -1,0 +1,33 @@
+import { expect, test } from "bun:test";
+import { logIndex, nodeId } from "../../protocol/ids.ts";
+import { KEYSPACE, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { put } from "../../test/support/leaderless/requests.ts";
+import { utf8 } from "../lib/bytes.ts";
+import { seededRandom } from "../lib/prng.ts";
+import type { QuorumContext } from "./quorum-context.ts";
+import { LARGE_RECORD_BYTES, ReplicaReads } from "./replica-reads.ts";
+
+test("many waiting reads of one large record do not hold up the read of another", async () => {
+  const node = nodeId("n1");
+  const cluster = new QuorumCluster(seededRandom(1));
+  await cluster.answer(node, put("v".repeat(LARGE_RECORD_BYTES), { level: "all", context: undefined }));
+  const record = Buffer.from(Object.values(cluster.recordsOf(node))[0]!, "hex");
+  const answered: number[] = [];
+  let queuedBytes = Number.POSITIVE_INFINITY;
+  const context = {
+    clock: cluster.clock,
+    store: { durable: () => record },
+    send: (_to: unknown, { id }: { id: number }) => answered.push(id),
+  } as unknown as QuorumContext;
+  const reads = new ReplicaReads({
+    context,
+    accepts: () => true,
+    queuedBytes: () => queuedBytes,
+    waitMsMax: 1000,
+  });
+  const read = { kind: "read", shard: SHARD, keyspace: KEYSPACE, version: logIndex(1), known: 0 } as const;
+  for (const [id, key] of [..."aaaab"].entries()) reads.received(node, { ...read, id, key: utf8(key) });
+  queuedBytes = 0;
+  await cluster.pass(10);
+  expect(answered).toEqual([0, 4, 1, 2, 3]);
+});

@@ -1,0 +1,116 @@
+import { expect, test } from "bun:test";
+import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
+import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
+import { inlineBackground } from "../../../test/support/inline-background.ts";
+import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { dataPathOf } from "../../../test/support/replica/data-path.ts";
+import { ScriptedCore } from "../../../test/support/replica/scripted-core.ts";
+import { MemoryLog } from "../../../test/support/server/memory-log.ts";
+import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { consoleLog } from "../../env/console-log.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import type { WriteBatch } from "../../storage/engine.ts";
+import { openLsm } from "../../storage/lsm.ts";
+import type { AppliedState } from "../applied-state.ts";
+import { RequestStats } from "../request-stats.ts";
+import { ApplyBuffer } from "../state/apply-buffer.ts";
+import { EngineKeys } from "../state/engine-keys.ts";
+import { KeyValueMachine } from "../state/key-value-machine.ts";
+import { ReadPath } from "./read-path.ts";
+
+const SHARD = shardId(0);
+const SCAN: Scan = {
+  kind: "scan",
+  start: utf8(""),
+  end: undefined,
+  limit: 1,
+  keysOnly: true,
+  consistency: "linearizable",
+  shard: undefined,
+};
+
+/** A leader at the log time 1, whose clock says `clockMs`. It has confirmed one scan. */
+async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: EngineKeys) => void) {
+  const fs = new MemoryFileSystem();
+  const clock = new VirtualClock();
+  const env = { fs, background: inlineBackground(fs), clock, log: consoleLog("error") };
+  const engine = await openLsm(env, "/d");
+  const keys = new EngineKeys();
+  const batch = engine.newBatch();
+  fill(batch, keys);
+  engine.writeUnlogged(batch);
+
+  const { reader, budget, machine } = dataPathOf(
+    KeyValueMachine.create(shardRange(SHARD), new ApplyBuffer(engine), keys),
+  );
+  const core = new ScriptedCore();
+  core.lead(1);
+  const state = { index: logIndex(1), logTimeMs: 1, mayExpire: clockMs > 1 } as AppliedState;
+  const deps = {
+    self: nodeId("n1"),
+    clock,
+    pauses: undefined,
+    machine,
+    reader,
+    budget,
+    stats: new RequestStats(),
+    log: new MemoryLog(),
+  };
+  const reads = new ReadPath(
+    deps,
+    core,
+    state,
+    { timeMs: clockMs, wallMs: clockMs },
+    () => term(1),
+    () => {},
+  );
+  const answers: ClientResponse[] = [];
+  reads.add(shardId(0), SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
+  reads.submit();
+  reads.confirm({ reads: [{ round: 1, index: logIndex(1) }], lostReadsUpTo: 0 } as never);
+  return { engine, machine, reads, answers };
+}
+
+test("a scan over many deleted keys goes on in later turns, and finds what is behind them", async () => {
+  const { engine, reads, answers } = await leaderWithScan(1, (batch, keys) => {
+    for (let n = 0; n < 50_000; n++) batch.delete(keys.of(SHARD, undefined, utf8(`key${n + 100_000}`)));
+    batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
+  });
+  reads.serve(0, { bytesLeft: 0 }, () => undefined);
+  let turns = 0;
+  for (; reads.hasPostponed; turns++) {
+    const before = engine.stats().deletedKeysScanned;
+    reads.servePostponed(0, { bytesLeft: 0 }, () => undefined);
+    expect(engine.stats().deletedKeysScanned - before).toBeLessThan(11_000);
+  }
+  expect(turns).toBeGreaterThan(4);
+  expect(answers).toEqual([
+    { kind: "entries", entries: [{ key: utf8("last"), value: utf8("") }], more: false },
+  ]);
+  await engine.close();
+});
+
+test("a scan ends although each entry that moves the log time comes with the next lock", async () => {
+  const { engine, machine, reads, answers } = await leaderWithScan(9, (batch, keys) =>
+    batch.put(keys.of(SHARD, undefined, utf8("overdue")), utf8("value"), 5),
+  );
+  let id = { generation: 1, number: 0 };
+  // The log time stays behind, as it does when further keys keep reaching their deadlines.
+  const moveLogTime = () => {
+    id = { ...id, number: id.number + 1 };
+    machine.locks.apply({ kind: "lock", id, locks: [{ shard: SHARD, keyspace: undefined, hashes: [1] }] }, 1);
+    return logIndex(1);
+  };
+  const serve = (): void => {
+    reads.serve(0, { bytesLeft: 0 }, moveLogTime);
+    while (reads.hasPostponed) reads.servePostponed(0, { bytesLeft: 0 }, moveLogTime);
+  };
+  serve();
+  serve();
+  expect(reads.waitingForLocks).toBe(1);
+  machine.locks.apply({ kind: "unlock", id, shards: [SHARD] }, 1);
+  serve();
+  expect(answers).toHaveLength(1);
+  await engine.close();
+});

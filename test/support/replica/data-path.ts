@@ -1,0 +1,50 @@
+import { featuresAt } from "../../../protocol/features.ts";
+import type { CommandRunner } from "../../../src/data/command-runner.ts";
+import { NO_EVENT } from "../../../src/data/transaction.ts";
+import { DEFAULT_FEED_SIZES } from "../../../src/replica/feed/feed-sizes.ts";
+import { LegacyExecutor } from "../../../src/replica/legacy/legacy-executor.ts";
+import { GroupReader } from "../../../src/replica/read/group-reader.ts";
+import type { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
+import { Executor } from "../../../src/replica/write/executor.ts";
+import { MemoryLog } from "../server/memory-log.ts";
+import { endlessBudget } from "../work-meters.ts";
+import { NO_SNAPSHOTS } from "./no-snapshots.ts";
+
+export const NO_WAITERS: CommandRunner["waiters"] = { follow() {}, executed() {}, committed() {} };
+
+/** Appends the request's `commands` to its key, and replies with the new value. */
+const APPENDING: CommandRunner = {
+  waiters: NO_WAITERS,
+  declaredKeys: ({ key }) => [{ key }],
+  beginsByAdding: () => true,
+  run({ key, commands }, transaction) {
+    transaction.splice(key, transaction.get(key)?.value.length ?? 0, 0, commands, NO_EVENT);
+    return transaction.get(key)!.value;
+  },
+};
+
+/** The real reader and executor of a state machine. */
+export function dataPathOf(
+  machine: KeyValueMachine,
+  { shards = 1, level = (): number => 3, runner = APPENDING, budget = endlessBudget() } = {},
+) {
+  const commands = {
+    runner,
+    budget,
+    layout: { shards, slotOfKeyspace: () => undefined, hasCoordinator: () => level() >= 4 },
+  };
+  const writes = { ...commands, machine, log: new MemoryLog(), restore: () => undefined };
+  return {
+    machine,
+    budget,
+    reader: new GroupReader({
+      ...commands,
+      machine,
+      snapshots: NO_SNAPSHOTS,
+      history: () => "",
+      feedSizes: DEFAULT_FEED_SIZES,
+    }),
+    executor: new Executor(writes),
+    legacy: new LegacyExecutor(writes, featuresAt(level)),
+  };
+}

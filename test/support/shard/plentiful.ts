@@ -1,6 +1,0 @@
-import { StreamBudget } from "../../../src/shard/snapshot/stream-budget.ts";
-
-/** A budget that never runs out of bytes. */
-export function plentiful(streams = 100): StreamBudget {
-  return new StreamBudget({ streams, bytesPerSecond: 1e12, burstMs: 100 }, { nowMs: () => 0 });
-}
