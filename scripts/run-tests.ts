@@ -26,8 +26,8 @@ const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&",
  * three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
-  /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
-  /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
+  /^\.\/(protocol|src\/(cluster|data|gossip|leaderless|lib|node|placement|raft|redis|replica|routing)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
+  /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage|transfer)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
 ];
 
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");

@@ -1,3 +1,4 @@
+import { type Job, JobError } from "../transfer/job.ts";
 import {
   type Backup,
   backupDirectories,
@@ -10,7 +11,6 @@ import {
 import { needsArchive } from "./format/manifest.ts";
 import { beforeDamage, type OnBytes } from "./format/reader.ts";
 import { type BackupReport, verifyBackup } from "./format/verify.ts";
-import { type Job, JobError } from "./job.ts";
 import { type BackupStore, isDamage } from "./store/store.ts";
 
 export interface Verified {

@@ -1,4 +1,3 @@
-import { JobError } from "../backup/job.ts";
 import type { Client, ClientOptions } from "../client/client.ts";
 import { selectDatabase } from "../client/select-database.ts";
 import { assert } from "../lib/assert.ts";
@@ -6,6 +5,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { printableJson } from "../lib/printable-text.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
+import { JobError } from "../transfer/job.ts";
 import { UsageError } from "./command.ts";
 import { parseLine, type Settings, shellWord } from "./command-parser.ts";
 import { type AskSecret, clientOptions } from "./connection-options.ts";

@@ -1,6 +1,7 @@
 /** What a command of the REPL and of `flotilla` consists of. Each file in `commands/` has those of one subject. */
-import type { Job } from "../backup/job.ts";
+
 import type { Client } from "../client/client.ts";
+import type { Job } from "../transfer/job.ts";
 import type { Reply } from "./reply.ts";
 
 export interface Command<Planned = Action> {

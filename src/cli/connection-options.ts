@@ -1,10 +1,10 @@
 /** How the commands and the prompt reach the cluster: the options that both have, and the variables of the environment behind them. */
 import type { Command as CommanderCommand } from "commander";
-import type { PemTexts } from "../backup/job.ts";
 import type { ClientOptions, ClientTls } from "../client/client.ts";
 import { FileError } from "../env/env.ts";
 import { expandHome } from "../env/home-path.ts";
 import { readSmallFile, readTextFile } from "../env/text-file.ts";
+import type { PemTexts } from "../transfer/job.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
 import { type Passwords, passwordsInFile } from "./password-file.ts";

@@ -1,10 +1,10 @@
 import type { ErrorName } from "../../protocol/errors.ts";
-import { JobError } from "../backup/job.ts";
 import { FlotillaError } from "../client/client.ts";
 import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
+import { JobError } from "../transfer/job.ts";
 
 /** Such an error begins with its code, and may end in an argument, so it gets no period. */
 const REDIS_ERROR = /^[A-Z]{3,} /;

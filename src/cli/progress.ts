@@ -1,7 +1,8 @@
 /** Shows the progress of a job on standard error: one updating line on a terminal, and otherwise a line now and then. */
-import type { Progress, ProgressUnit } from "../backup/job.ts";
+
 import type { Clock, Timer } from "../env/env.ts";
 import { bytes, duration } from "../health/figures.ts";
+import type { Progress, ProgressUnit } from "../transfer/job.ts";
 
 export interface ProgressOutput {
   /** Whether lines are JSON. */

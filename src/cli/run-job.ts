@@ -1,7 +1,8 @@
 /** Runs a long command: it shows progress, stops cleanly after Ctrl-C, and connects only if it needs a cluster. */
-import { type JobEnv, JobError } from "../backup/job.ts";
+
 import type { Client } from "../client/client.ts";
 import { escapeControls } from "../lib/printable-text.ts";
+import { type JobEnv, JobError } from "../transfer/job.ts";
 import type { JobAction, JobContext } from "./command.ts";
 import { ProgressReporter } from "./progress.ts";
 import type { Reply } from "./reply.ts";

@@ -1,7 +1,8 @@
 /** The nodes of the demo and the actions on them. The prompt and the web page both use this controller. */
-import { pause } from "../backup/job.ts";
+
 import { type Client, type ClientOptions, FlotillaError } from "../client/client.ts";
 import type { Clock } from "../env/env.ts";
+import { pause } from "../transfer/job.ts";
 import type { DemoEvent, DemoState } from "./demo-state.ts";
 import { Load } from "./load.ts";
 import { type NodeAction, type NodeLauncher, Refusal, SupervisedNode } from "./supervised-node.ts";

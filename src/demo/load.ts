@@ -2,9 +2,10 @@
  * The demo's load: one writer that sends a write at a time, and a checker that reads the writes back. After a fault, the writer measures
  * the interruption, and the checker reads everything again, since a read from before the fault proves nothing.
  */
-import { pause } from "../backup/job.ts";
+
 import { type Client, FlotillaError } from "../client/client.ts";
 import type { Clock } from "../env/env.ts";
+import { pause } from "../transfer/job.ts";
 import type { DemoLoad } from "./demo-state.ts";
 import { WriteLedger } from "./write-ledger.ts";
 

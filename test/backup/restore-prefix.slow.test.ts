@@ -3,7 +3,6 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { findBackup } from "../../src/backup/format/backups.ts";
-import { stagingName } from "../../src/backup/import/staging-key.ts";
 import { findKeyChanges, type KeyChanges } from "../../src/backup/prefix/key-changes.ts";
 import {
   type PrefixOptions,
@@ -16,6 +15,7 @@ import type { CommandArgument } from "../../src/client/bytes.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
+import { stagingName } from "../../src/transfer/import/staging-key.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { CLI, cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";

@@ -1,15 +1,15 @@
 /** The import names the commands and options of its source that Flotilla lacks. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { tmpdir } from "node:os";
-import { Applier } from "../../src/backup/import/follow/applier.ts";
-import { warnOfMissingCommands } from "../../src/backup/import/follow/missing-commands.ts";
-import type { Source } from "../../src/backup/import/follow/source.ts";
-import type { Target } from "../../src/backup/import/follow/target.ts";
-import { unitOfValue, type Words, wordsOf } from "../../src/backup/import/follow/units.ts";
-import type { RedisLink } from "../../src/backup/import/redis/redis-link.ts";
-import { parseRedisUrl } from "../../src/backup/import/redis/redis-url.ts";
-import { connectorOf } from "../../src/backup/import/redis/server-source.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
+import { Applier } from "../../src/transfer/import/follow/applier.ts";
+import { warnOfMissingCommands } from "../../src/transfer/import/follow/missing-commands.ts";
+import type { Source } from "../../src/transfer/import/follow/source.ts";
+import type { Target } from "../../src/transfer/import/follow/target.ts";
+import { unitOfValue, type Words, wordsOf } from "../../src/transfer/import/follow/units.ts";
+import type { RedisLink } from "../../src/transfer/import/redis/redis-link.ts";
+import { parseRedisUrl } from "../../src/transfer/import/redis/redis-url.ts";
+import { connectorOf } from "../../src/transfer/import/redis/server-source.ts";
 import { cli } from "../support/cli.ts";
 import { FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { empty } from "../support/redis-round-trip.ts";

@@ -25,6 +25,7 @@ const LAYERS = [
   "src/peers/",
   "src/replica/",
   "src/backup/",
+  "src/transfer/",
   "src/client/",
   "src/watch/",
   "src/net/",
@@ -51,6 +52,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/cli/": [
     "src/health/",
     "src/backup/",
+    "src/transfer/",
     "src/client/",
     PROTOCOL,
     LIB,
@@ -199,6 +201,7 @@ describe("imports", () => {
     ["src/storage/x.ts", 'import {\n  nodeId,\n} from "../../protocol/ids.ts";'],
     ["src/server/x.ts", 'const { createRaft } = await import("../raft/raft.ts");'],
     ["src/server/x.ts", 'import "../storage/lsm.ts";'],
+    ["src/transfer/x.ts", 'import { findBackup } from "../backup/format/backups.ts";'],
     ["src/client/x.ts", 'import { Router } from "../router.ts";'],
     ["src/replica/x.ts", 'import { bunFileSystem } from "../env/bun-fs.ts";'],
     ["src/node/x.ts", 'import { systemClock } from "../env/system-clock.ts";'],

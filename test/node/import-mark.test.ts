@@ -1,8 +1,8 @@
 /** IMPORTMARK, with which `import --follow` stores its position, on real nodes in this process. */
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
-import { type CopyState, encodeMark } from "../../src/backup/import/follow/marks.ts";
 import { connect } from "../../src/client/client.ts";
+import { type CopyState, encodeMark } from "../../src/transfer/import/follow/marks.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";

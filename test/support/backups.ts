@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Backup } from "../../src/backup/format/backups.ts";
 import { snapshotRows } from "../../src/backup/format/reader.ts";
-import type { Job } from "../../src/backup/job.ts";
 import { DirectoryStore } from "../../src/backup/store/directory-store.ts";
 import type { BackupStore, FileSink } from "../../src/backup/store/store.ts";
 import { ClusterSource } from "../../src/backup/take/cluster-source.ts";
@@ -12,6 +11,7 @@ import { Target } from "../../src/backup/take/target.ts";
 import { jobHost } from "../../src/bin/job-host.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
+import type { Job } from "../../src/transfer/job.ts";
 
 export interface BackupJob extends Job {
   readonly warnings: string[];

@@ -1,5 +1,5 @@
-import type { Job } from "../../src/backup/job.ts";
 import { jobHost } from "../../src/bin/job-host.ts";
+import type { Job } from "../../src/transfer/job.ts";
 
 export interface TestJob extends Job {
   readonly warnings: string[];

@@ -5,14 +5,14 @@
 import { formatId } from "../../data/stream/id.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import type { RdbStreamState } from "../../redis/rdb/value.ts";
-import { Vanished } from "../export/read-collection.ts";
-import { type KeyspaceReading, readKeys } from "../export/read-keys.ts";
-import { AllFieldsExpired, withLiveFields } from "../import/live-fields.ts";
-import { type Collection, type KeyItem, Refusal } from "../items.ts";
-import { checkpoints } from "../job.ts";
-import { Refusals } from "../refusals.ts";
-import { isRejection } from "../retries.ts";
-import { type ElementOf, scoreText } from "../values.ts";
+import { Vanished } from "../../transfer/export/read-collection.ts";
+import { type KeyspaceReading, readKeys } from "../../transfer/export/read-keys.ts";
+import { AllFieldsExpired, withLiveFields } from "../../transfer/import/live-fields.ts";
+import { type Collection, type KeyItem, Refusal } from "../../transfer/items.ts";
+import { checkpoints } from "../../transfer/job.ts";
+import { Refusals } from "../../transfer/refusals.ts";
+import { isRejection } from "../../transfer/retries.ts";
+import { type ElementOf, scoreText } from "../../transfer/values.ts";
 import type { ScratchMap } from "./scratch-file.ts";
 
 export interface Differences {

@@ -11,10 +11,10 @@ import { type Edit, isKeyMutation, type Mutation } from "../../../protocol/log/m
 import { usageOf } from "../../data/collection-header.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { startsWith } from "../../lib/bytes.ts";
+import { checkpoints, type Job } from "../../transfer/job.ts";
 import type { Backup } from "../format/backups.ts";
 import { ARCHIVE_FILE } from "../format/manifest.ts";
 import { snapshotRows } from "../format/reader.ts";
-import { checkpoints, type Job } from "../job.ts";
 import { type ChangesEnd, writesUntil } from "../restore/moment.ts";
 import { mutationOf } from "../restore/send-data.ts";
 import { damaged } from "../store/store.ts";

@@ -11,10 +11,10 @@ import { decodeRecord } from "../../leaderless/core/record-format.ts";
 import { liveValueOf } from "../../leaderless/read-results.ts";
 import { startsWith } from "../../lib/bytes.ts";
 import { loadValue } from "../../redis/rdb/stored-value.ts";
+import type { KeyItem } from "../../transfer/items.ts";
+import type { Job } from "../../transfer/job.ts";
 import type { Backup } from "../format/backups.ts";
 import { leaderlessRecords } from "../format/reader.ts";
-import type { KeyItem } from "../items.ts";
-import type { Job } from "../job.ts";
 import type { ReplayedKeys, Selection } from "./replayed-keys.ts";
 import type { ScratchEntry } from "./scratch-file.ts";
 

@@ -1,7 +1,7 @@
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { decodeMutation, encodeMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
-import { JobError } from "../job.ts";
+import { JobError } from "../../transfer/job.ts";
 import { SendWindow } from "./send-window.ts";
 import type { RestoreTarget } from "./target.ts";
 

@@ -1,11 +1,11 @@
 import { FlotillaError } from "../../client/errors.ts";
+import { type Job, JobError, pause, waited } from "../../transfer/job.ts";
 import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeCompletion } from "../format/blocks.ts";
 import { readJson, updateJson } from "../format/json-file.ts";
 import { ARCHIVE_FILE, type Archive, archiveSchema, chained, segmentName } from "../format/manifest.ts";
-import { type Job, JobError, pause, waited } from "../job.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 import { PendingChanges } from "./pending-changes.ts";
 

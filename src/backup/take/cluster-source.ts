@@ -9,12 +9,12 @@ import type { Route } from "../../client/call.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
 import { feedSources } from "../../client/watch/feed-source.ts";
+import { type Job, JobError } from "../../transfer/job.ts";
+import { retrying } from "../../transfer/retries.ts";
 import type { FeedSource } from "../../watch/feed-source.ts";
 import type { RecordBlock } from "../format/blocks.ts";
 import { type Catalog, catalogSchema, count } from "../format/catalog.ts";
 import { type ArchivePosition, GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
-import { type Job, JobError } from "../job.ts";
-import { retrying } from "../retries.ts";
 
 export interface CatalogVersion {
   /** The version of the cluster metadata. */

@@ -1,4 +1,6 @@
 /** `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is complete. */
+
+import { type Job, JobError, waited } from "../../transfer/job.ts";
 import {
   type Backup,
   backupOf,
@@ -7,7 +9,6 @@ import {
   isFollowed,
   missingFileOf,
 } from "../format/backups.ts";
-import { type Job, JobError, waited } from "../job.ts";
 import { isStoreFailure } from "../store/store.ts";
 import { Archiver } from "./archiver.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";

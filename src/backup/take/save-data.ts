@@ -5,11 +5,11 @@ import type { Keyspace } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { fieldExpiryOf } from "../../data/field-expiry.ts";
+import type { Job } from "../../transfer/job.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
 import type { Manifest, SavedGroup, SavedRecords } from "../format/manifest.ts";
-import type { Job } from "../job.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 
 export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;

@@ -1,5 +1,6 @@
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { FlotillaError } from "../../client/errors.ts";
+import { type Job, JobError } from "../../transfer/job.ts";
 import {
   type Backup,
   backupDirectories,
@@ -22,7 +23,6 @@ import {
   type Manifest,
   needsArchive,
 } from "../format/manifest.ts";
-import { type Job, JobError } from "../job.ts";
 import { type BackupStore, damaged, isDamage } from "../store/store.ts";
 import { Archiver, type Pace } from "./archiver.ts";
 import type { ClusterSource } from "./cluster-source.ts";

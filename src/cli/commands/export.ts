@@ -1,11 +1,11 @@
 import { statSync } from "node:fs";
-import { exportFile } from "../../backup/export/export.ts";
-import { EXPORT_FORMATS } from "../../backup/export/formats.ts";
-import { JobError } from "../../backup/job.ts";
 import { expandHome } from "../../env/home-path.ts";
 import { bytes } from "../../health/figures.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
+import { exportFile } from "../../transfer/export/export.ts";
+import { EXPORT_FORMATS } from "../../transfer/export/formats.ts";
+import { JobError } from "../../transfer/job.ts";
 import type { Command, JobAction } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { bytesOf } from "./arguments.ts";

@@ -1,9 +1,9 @@
 /** The part of `import` that follows a Redis server as a replica. */
 
-import { detach, followRedis } from "../../backup/import/follow/follow.ts";
-import { isRedisUrl } from "../../backup/import/redis/redis-url.ts";
-import { JobError } from "../../backup/job.ts";
 import { counted } from "../../lib/counted.ts";
+import { detach, followRedis } from "../../transfer/import/follow/follow.ts";
+import { isRedisUrl } from "../../transfer/import/redis/redis-url.ts";
+import { JobError } from "../../transfer/job.ts";
 import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";

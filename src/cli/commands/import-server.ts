@@ -1,7 +1,7 @@
 /** The part of `import` that reads from a running Redis server. */
 import { tmpdir } from "node:os";
-import { readRedisServer, type ServerOptions } from "../../backup/import/redis/server-source.ts";
-import type { Batch } from "../../backup/import/source.ts";
+import { readRedisServer, type ServerOptions } from "../../transfer/import/redis/server-source.ts";
+import type { Batch } from "../../transfer/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
 import { bytesOf, textOf } from "./arguments.ts";
