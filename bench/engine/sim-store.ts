@@ -12,7 +12,7 @@ import {
   pickCompaction,
 } from "../../src/storage/compaction/compaction-policy.ts";
 import { OutputCuts } from "../../src/storage/compaction/output-cuts.ts";
-import { compactSpan, nextSpanStep } from "../../src/storage/compaction/span-compaction.ts";
+import { compactSpan, nextSpanCompaction } from "../../src/storage/compaction/span-compaction.ts";
 import { SEQUENCE_MAX } from "../../src/storage/entry.ts";
 import type { KeyRange } from "../../src/storage/key-range.ts";
 import { bytesOf, LEVELS, type TableMeta } from "../../src/storage/manifest/manifest.ts";
@@ -146,7 +146,7 @@ export class SimStore {
     let progress = compactSpan({}, this.#number + 1);
     for (let steps = 0; ; steps++) {
       if (steps > 1_000_000) throw new Error("the compaction of all keys does not end");
-      const step = nextSpanStep(this.#view(), this.#options, progress);
+      const step = nextSpanCompaction(this.#view(), this.#options, progress);
       if (step === undefined) return;
       const { plan } = step;
       if (plan === undefined) throw new Error("the compaction waits, but no other one runs");

@@ -1,7 +1,7 @@
 /** How many bytes the versions of a value take on disk. */
 import { NO_SESSION, type QuorumSettings } from "../../protocol/messages.ts";
 import { type Change, changeOf } from "../../src/leaderless/changes.ts";
-import type { QuorumRecord } from "../../src/leaderless/core/record.ts";
+import type { LeaderlessRecord } from "../../src/leaderless/core/record.ts";
 import { encodeRecord } from "../../src/leaderless/core/record-format.ts";
 import { actor, stampAt } from "../../src/leaderless/core/version.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -14,7 +14,7 @@ export function versionBytes(): Record<QuorumSettings["conflicts"], number> {
 }
 
 function bytesOf(conflicts: QuorumSettings["conflicts"]): number {
-  let record: QuorumRecord | undefined;
+  let record: LeaderlessRecord | undefined;
   const value = utf8("value");
   const target = { stamp: NO_SESSION, key: utf8("key") } as const;
   for (let writer = 1; writer <= WRITERS; writer++) {

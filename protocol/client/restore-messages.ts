@@ -8,7 +8,7 @@ import { librariesSchema } from "./function-libraries.ts";
 import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
 
 export const RESTORE_CHANGES = ["check", "begin", "addKeyspaces", "finish", "abandon"] as const;
-export const RESTORE_STEPS = ["check", "begin", "add", "replay", "readPages", "merge"] as const;
+export const RESTORE_PHASES = ["check", "begin", "add", "replay", "readPages", "merge"] as const;
 
 /** Changes the restoring state of the cluster. */
 export interface ChangeRestore {
@@ -53,7 +53,7 @@ export interface RestoreData extends InKeyspace {
    * - `readPages`: `data` holds a `copyPages` mutation. Returns `putPage` mutations with the same effect, from the page `position` on.
    * - `merge`: `data` holds keys and records of a leaderless keyspace.
    */
-  readonly step: (typeof RESTORE_STEPS)[number];
+  readonly step: (typeof RESTORE_PHASES)[number];
   readonly position: number;
   readonly data: Uint8Array;
 }

@@ -15,7 +15,7 @@ import type { RequestKind } from "./request-kind.ts";
 import {
   type ChangeRestore,
   RESTORE_CHANGES,
-  RESTORE_STEPS,
+  RESTORE_PHASES,
   type RestoreCatalog,
   type RestoreData,
   restoreCatalogSchema,
@@ -63,7 +63,7 @@ export const RESTORE_DATA = {
     encodeStamp(writer, request.stamp);
     writer.uint(request.shard);
     writer.uint(request.epoch);
-    writer.uint(RESTORE_STEPS.indexOf(request.step));
+    writer.uint(RESTORE_PHASES.indexOf(request.step));
     writer.uint(request.position);
     writer.bytes(request.data);
     endKeyBody(writer, request);
@@ -75,7 +75,7 @@ export const RESTORE_DATA = {
       stamp: decodeStamp(reader),
       shard: decodeShard(reader),
       epoch: reader.uint(),
-      step: RESTORE_STEPS[reader.uint()] ?? reader.refuse("an unknown step of a restore"),
+      step: RESTORE_PHASES[reader.uint()] ?? reader.refuse("an unknown step of a restore"),
       position: reader.uint(),
       data: reader.bytes(),
       keyspace: decodeKeyspace(reader, more),

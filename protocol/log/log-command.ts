@@ -50,12 +50,12 @@ export interface Split {
 /** `begin` closes the group to clients, and the other steps open it. `begin` and `abandon` delete all keys. */
 export interface RestoreMark {
   readonly kind: "restore";
-  readonly step: (typeof RESTORE_STEPS)[number];
+  readonly step: (typeof RESTORE_PHASES)[number];
   /** Identifies the restore. The end of another one has no effect. */
   readonly epoch: number;
 }
 
-const RESTORE_STEPS = ["begin", "finish", "abandon"] as const;
+const RESTORE_PHASES = ["begin", "finish", "abandon"] as const;
 
 /** Types that no write has. */
 const KEEP_KEYSPACES = 9;
@@ -132,7 +132,7 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
   if (command.kind === "restore") {
     writer.u8(RESTORE);
     writer.arrayHeader(2);
-    writer.uint(RESTORE_STEPS.indexOf(command.step));
+    writer.uint(RESTORE_PHASES.indexOf(command.step));
     writer.uint(command.epoch);
     return;
   }
@@ -168,7 +168,7 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   }
   if (type === RESTORE) {
     expectItems(reader, 2);
-    const step = RESTORE_STEPS[reader.uint()] ?? reader.refuse("an unknown step of a restore");
+    const step = RESTORE_PHASES[reader.uint()] ?? reader.refuse("an unknown step of a restore");
     return { kind: "restore", step, epoch: reader.uint() };
   }
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);

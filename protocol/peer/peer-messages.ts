@@ -17,7 +17,7 @@ import {
 
 /**
  * An entry of a Raft log. `noop`: a leader appends it at the start of its term (Raft §8). `commands`: a batch of client commands
- * (`command-batch.ts`). `config`: the members from here on (`configuration-codec.ts`). `data` never changes.
+ * (`entry-codec.ts`). `config`: the members from here on (`configuration-codec.ts`). `data` never changes.
  */
 export interface Entry {
   readonly index: LogIndex;

@@ -13,7 +13,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { ownedPart } from "../../protocol/uint8-array.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
-import type { Answer } from "./call.ts";
+import type { Answer } from "./pending-request.ts";
 
 /** A snapshot, and the address of the node that has it. */
 export interface OpenedSnapshot {

@@ -47,7 +47,6 @@ import {
   VALUE,
 } from "./answers.ts";
 import { type Bytes, type CommandArgument, toBytes } from "./bytes.ts";
-import type { Answer, Outgoing } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { checkMethods, rejectionFor } from "./checked-methods.ts";
 import { CommandRunner, type Route } from "./commands/command-runner.ts";
@@ -75,6 +74,7 @@ import type {
   ReadOptions,
   WriteOptions,
 } from "./options.ts";
+import type { Answer, Outgoing } from "./pending-request.ts";
 import { type RepairOutcome, repairShards } from "./repair.ts";
 import { type ClientCounts, type ClientEnv, RequestRunner, type RunnerOptions } from "./request-runner.ts";
 import { type ScanOptions, scanShards } from "./scan.ts";

@@ -24,20 +24,20 @@ import {
 } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
-import type { Call } from "./call.ts";
+import type { PendingRequest } from "./pending-request.ts";
 
 /** Receives the results of calls, and the events of connections. */
 export interface ConnectionOwner {
-  answered(call: Call, response: ClientResponse): void;
-  /** The connection failed. `sent`: the node may have received the call; `false`: it was never sent. */
-  undelivered(call: Call, address: string, sent: boolean, error: Error): void;
-  /** `address` has been silent for `quietMs`. The owner may `forget` the call here and send it to another node. */
-  quiet(call: Call, address: string): void;
+  answered(pending: PendingRequest, response: ClientResponse): void;
+  /** The connection failed. `sent`: the node may have received the request; `false`: it was never sent. */
+  undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
+  /** `address` has been silent for `quietMs`. The owner may `forget` the request here and send it to another node. */
+  quiet(pending: PendingRequest, address: string): void;
   /** The node has sent a new topology to a subscriber. */
   pushed(response: ClientResponse, address: string): void;
   /** The request cannot be encoded. */
-  unsendable(call: Call, error: ProtocolError): void;
-  /** Connecting failed, or the connection was lost. Called before `undelivered` for each of its calls. */
+  unsendable(pending: PendingRequest, error: ProtocolError): void;
+  /** Connecting failed, or the connection was lost. Called before `undelivered` for each of its requests. */
   unreachable(address: string): void;
 }
 
@@ -89,9 +89,9 @@ export class NodeConnection implements ConnectionHandler {
   #connection: Connection | undefined;
   /** The attempts to connect, until one of them succeeds. */
   #attempts: Connection[] = [];
-  /** Calls to be sent when the connection is ready. */
-  #waiting = new Set<Call>();
-  #pending = new Map<number, Call>();
+  /** Requests to be sent when the connection is ready. */
+  #waiting = new Set<PendingRequest>();
+  #pending = new Map<number, PendingRequest>();
   #nextRequestId = 0;
   /** The request id under which the node sends new topologies; -1: there is no subscription. */
   #subscriptionId = -1;
@@ -159,30 +159,30 @@ export class NodeConnection implements ConnectionHandler {
     if (this.#state === "none") this.#connect();
   }
 
-  /** Sends a call, after connecting if necessary. It may call the owner's `undelivered` or `unsendable` at once. */
-  send(call: Call): void {
+  /** Sends a request, after connecting if necessary. It may call the owner's `undelivered` or `unsendable` at once. */
+  send(pending: PendingRequest): void {
     if (this.#state === "none") this.#connect();
     if (this.#state === "ready") {
-      call.connection = this;
-      this.#encode(call);
+      pending.connection = this;
+      this.#encode(pending);
     } else if (this.#state === "connecting" || this.#state === "authenticating") {
-      call.connection = this;
-      this.#waiting.add(call);
+      pending.connection = this;
+      this.#waiting.add(pending);
     } else {
-      this.#owner.undelivered(call, this.address, false, this.#failure);
+      this.#owner.undelivered(pending, this.address, false, this.#failure);
     }
   }
 
-  /** Whether the call was sent and is not answered. */
-  has(call: Call): boolean {
-    return this.#pending.get(call.requestId) === call;
+  /** Whether the request was sent and is not answered. */
+  has(pending: PendingRequest): boolean {
+    return this.#pending.get(pending.requestId) === pending;
   }
 
-  /** Ignores the answer to a call. */
-  forget(call: Call): void {
-    if (this.has(call)) this.#pending.delete(call.requestId);
-    else this.#waiting.delete(call);
-    call.connection = undefined;
+  /** Ignores the answer to a request. */
+  forget(pending: PendingRequest): void {
+    if (this.has(pending)) this.#pending.delete(pending.requestId);
+    else this.#waiting.delete(pending);
+    pending.connection = undefined;
   }
 
   /** Closes the connection forever, without calling the owner for its unanswered calls. */
@@ -309,11 +309,11 @@ export class NodeConnection implements ConnectionHandler {
       this.#ready();
       return;
     }
-    const calls =
+    const pendingRequests =
       response.error === "UNAUTHENTICATED" ? [...this.#waiting].filter(({ settled }) => !settled) : [];
-    if (calls.length > 0) this.#waiting = new Set();
+    if (pendingRequests.length > 0) this.#waiting = new Set();
     this.#abort(new Error(`${this.address} refused the user: ${response.message}`));
-    for (const call of calls) this.#owner.answered(call, response);
+    for (const pending of pendingRequests) this.#owner.answered(pending, response);
   }
 
   #ready(): void {
@@ -321,33 +321,33 @@ export class NodeConnection implements ConnectionHandler {
     this.#wasReady = true;
     this.#failedMs = Number.NEGATIVE_INFINITY;
     this.#stopTimers();
-    const calls = this.#waiting;
+    const pendingRequests = this.#waiting;
     this.#waiting = new Set();
-    for (const call of calls) if (!call.settled) this.#encode(call);
+    for (const pending of pendingRequests) if (!pending.settled) this.#encode(pending);
   }
 
-  #encode(call: Call): void {
+  #encode(pending: PendingRequest): void {
     const requestId = this.#takeRequestId();
     try {
-      encodeRequest(this.#writer, call.request, requestId);
+      encodeRequest(this.#writer, pending.request, requestId);
     } catch (error) {
       // Checked arguments can still fail, for example if the caller has transferred their buffer to a worker since.
       this.#owner.unsendable(
-        call,
+        pending,
         error instanceof ProtocolError ? error : new ProtocolError("BAD_REQUEST", String(error)),
       );
       return;
     }
-    call.requestId = requestId;
-    this.#pending.set(requestId, call);
+    pending.requestId = requestId;
+    this.#pending.set(requestId, pending);
     // Only reads measure the round trip, since a write also waits for other nodes.
-    if (this.#measuredId < 0 && "consistency" in call.request) {
+    if (this.#measuredId < 0 && "consistency" in pending.request) {
       this.#measuredId = requestId;
       this.#measuredMs = this.#env.clock.nowMs();
     }
-    if (call.request.kind === "topology" && call.request.subscribe) this.#subscriptionId = requestId;
+    if (pending.request.kind === "topology" && pending.request.subscribe) this.#subscriptionId = requestId;
     this.#flushSoon();
-    if (this.#silenceTimer === undefined || (this.#isResting && call.request.kind !== "changes")) {
+    if (this.#silenceTimer === undefined || (this.#isResting && pending.request.kind !== "changes")) {
       this.#silenceTimer?.cancel();
       this.#silentMs = 0;
       this.#watchForSilence();
@@ -380,7 +380,7 @@ export class NodeConnection implements ConnectionHandler {
 
   /** `false`: there is no complete frame. */
   #readFrame(): boolean {
-    let call: Call | undefined;
+    let pending: PendingRequest | undefined;
     let response: ClientResponse;
     try {
       const frame = this.#frames.next();
@@ -389,10 +389,10 @@ export class NodeConnection implements ConnectionHandler {
         this.#readLogin(frame);
         return true;
       }
-      call = this.#pending.get(frame.requestId);
+      pending = this.#pending.get(frame.requestId);
       if (frame.requestId === this.#measuredId) this.#measured();
-      // The call was forgotten, or this answers a ping.
-      if (call === undefined && frame.requestId !== this.#subscriptionId) return true;
+      // The request was forgotten, or this answers a ping.
+      if (pending === undefined && frame.requestId !== this.#subscriptionId) return true;
       response = decodeResponse(frame);
       this.#pending.delete(frame.requestId);
     } catch (error) {
@@ -400,8 +400,8 @@ export class NodeConnection implements ConnectionHandler {
       this.#abort(new Error(`it sent a malformed frame: ${error.message}`, { cause: error }));
       return false;
     }
-    if (call === undefined) this.#owner.pushed(response, this.address);
-    else this.#owner.answered(call, response);
+    if (pending === undefined) this.#owner.pushed(response, this.address);
+    else this.#owner.answered(pending, response);
     return true;
   }
 
@@ -448,7 +448,8 @@ export class NodeConnection implements ConnectionHandler {
 
   #becomeQuiet(): void {
     this.#quiet = true;
-    for (const call of [...this.#waiting, ...this.#pending.values()]) this.#owner.quiet(call, this.address);
+    for (const pending of [...this.#waiting, ...this.#pending.values()])
+      this.#owner.quiet(pending, this.address);
   }
 
   #abort(error: Error): void {
@@ -470,14 +471,14 @@ export class NodeConnection implements ConnectionHandler {
     this.#dropAttempts();
     this.#writer.reset();
     const waiting = this.#waiting;
-    const pending = this.#pending;
+    const sent = this.#pending;
     this.#waiting = new Set();
     this.#pending = new Map();
     this.#owner.unreachable(this.address);
-    for (const call of waiting) {
-      if (!call.settled) this.#owner.undelivered(call, this.address, false, error);
+    for (const pending of waiting) {
+      if (!pending.settled) this.#owner.undelivered(pending, this.address, false, error);
     }
-    for (const call of pending.values()) this.#owner.undelivered(call, this.address, true, error);
+    for (const pending of sent.values()) this.#owner.undelivered(pending, this.address, true, error);
   }
 
   #stopTimers(): void {

@@ -2,8 +2,8 @@ import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import type { InKeyspace, Keyspace } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange, singleShards } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf, slotOfKeyspace } from "../../protocol/slots.ts";
-import type { Answer, Outgoing, Route } from "./call.ts";
 import { FlotillaError } from "./errors.ts";
+import type { Answer, Outgoing, Route } from "./pending-request.ts";
 
 /** Runs requests on keys, in one keyspace. */
 export interface KeyRunner {

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/env.ts";
-import type { Call } from "./call.ts";
+import type { PendingRequest } from "./pending-request.ts";
 
 /** The interval is this share of the time waited so far, so polling adds little to a failover of any length. */
 const INTERVAL_SHARE = 0.05;
@@ -9,14 +9,14 @@ const INTERVAL_MS_MAX = 250;
 const PROBES_MAX = 128;
 
 /**
- * The calls that wait for a leader. While there are any, `look` is called again and again. One look serves all of them, so the
+ * The requests that wait for a leader. While there are any, `look` is called again and again. One look serves all of them, so the
  * client can look more often than each call could be retried.
  */
 export class LeaderSearch {
   readonly #clock: Clock;
   readonly #look: () => void;
-  readonly #calls = new Set<Call>();
-  readonly #probes = new Set<Call>();
+  readonly #pendingRequests = new Set<PendingRequest>();
+  readonly #probes = new Set<PendingRequest>();
   #waitedMs = 0;
   #timer: Timer | undefined;
 
@@ -25,24 +25,24 @@ export class LeaderSearch {
     this.#look = look;
   }
 
-  get calls(): Iterable<Call> {
-    return this.#calls;
+  get pendingRequests(): Iterable<PendingRequest> {
+    return this.#pendingRequests;
   }
 
-  add(call: Call): void {
-    this.#calls.add(call);
-    if (this.#probes.size < PROBES_MAX) this.#probes.add(call);
+  add(pending: PendingRequest): void {
+    this.#pendingRequests.add(pending);
+    if (this.#probes.size < PROBES_MAX) this.#probes.add(pending);
     if (this.#timer === undefined) this.#lookLater();
   }
 
-  /** Whether the call should leave the retries to others until a leader is known. */
-  isParked(call: Call): boolean {
-    return this.#calls.has(call) && !this.#probes.has(call);
+  /** Whether the request should leave the retries to others until a leader is known. */
+  isParked(pending: PendingRequest): boolean {
+    return this.#pendingRequests.has(pending) && !this.#probes.has(pending);
   }
 
-  delete(call: Call): void {
-    this.#calls.delete(call);
-    this.#probes.delete(call);
+  delete(pending: PendingRequest): void {
+    this.#pendingRequests.delete(pending);
+    this.#probes.delete(pending);
   }
 
   stop(): void {
@@ -54,7 +54,7 @@ export class LeaderSearch {
     this.#waitedMs += delayMs;
     this.#timer = this.#clock.timer(delayMs, () => {
       this.#timer = undefined;
-      if (this.#calls.size === 0) {
+      if (this.#pendingRequests.size === 0) {
         this.#waitedMs = 0;
         return;
       }

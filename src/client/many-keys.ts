@@ -6,9 +6,9 @@ import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type Consistency, type KeyValue, NO_SESSION } from "../../protocol/messages.ts";
 import { shardOfSlot } from "../../protocol/slots.ts";
 import { BOOLEAN, VALUE } from "./answers.ts";
-import type { Route } from "./call.ts";
 import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
+import type { Route } from "./pending-request.ts";
 
 /** Most bytes of keys and values in one batch, well below the limit of a frame. A single larger entry is allowed. */
 const PART_BYTES = 4 * 1024 * 1024;

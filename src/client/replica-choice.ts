@@ -21,9 +21,9 @@ const NEAR_SLACK_MS = 0.3;
 const EXPLORE_EVERY = 64;
 
 export class ReplicaChoice {
-  #turn = 0;
+  #choices = 0;
   /** The turn in which each address was last chosen. */
-  readonly #lastTurns = new Map<string, number>();
+  readonly #lastChoices = new Map<string, number>();
 
   /**
    * One of `addresses`; `undefined`: all are down. `stateOf` returns `undefined` for a node without a connection. `refusedBy` is chosen only if no
@@ -38,8 +38,8 @@ export class ReplicaChoice {
       const others = addresses.filter((address) => address !== refusedBy);
       return this.choose(others, stateOf) ?? this.choose(addresses, stateOf);
     }
-    const turn = ++this.#turn;
-    const explores = turn % EXPLORE_EVERY === 0;
+    const choice = ++this.#choices;
+    const explores = choice % EXPLORE_EVERY === 0;
     const limitMs = explores ? Number.POSITIVE_INFINITY : nearLimitMs(addresses, stateOf);
     let best: string | undefined;
     let fewest = Number.POSITIVE_INFINITY;
@@ -52,13 +52,13 @@ export class ReplicaChoice {
       const waiting = state?.waiting ?? 0;
       // It is being measured already. If it has just died, more and more requests would wait for it.
       if (explores && waiting > 0) continue;
-      const lastTurn = this.#lastTurns.get(address) ?? 0;
-      if (waiting > fewest || (waiting === fewest && lastTurn >= oldest)) continue;
+      const lastChoice = this.#lastChoices.get(address) ?? 0;
+      if (waiting > fewest || (waiting === fewest && lastChoice >= oldest)) continue;
       best = address;
       fewest = waiting;
-      oldest = lastTurn;
+      oldest = lastChoice;
     }
-    if (best !== undefined) this.#lastTurns.set(best, turn);
+    if (best !== undefined) this.#lastChoices.set(best, choice);
     return best === undefined && explores ? this.choose(addresses, stateOf) : best;
   }
 }

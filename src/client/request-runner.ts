@@ -27,7 +27,6 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { Timer } from "../env/env.ts";
 import type { Random } from "../lib/prng.ts";
 import { SESSION, SHARDED_TOPOLOGY } from "./answers.ts";
-import { type Answer, Call, type CallSession, type Outgoing, type Route } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import {
@@ -42,6 +41,13 @@ import { Deadlines } from "./deadlines.ts";
 import { FlotillaError, type Outcome, outcomeInWords } from "./errors.ts";
 import { ForwardingNodes } from "./forwarding-nodes.ts";
 import { LeaderSearch } from "./leader-search.ts";
+import {
+  type Answer,
+  type Outgoing,
+  PendingRequest,
+  type RequestSession,
+  type Route,
+} from "./pending-request.ts";
 import { ReplicaChoice, type ReplicaState } from "./replica-choice.ts";
 import { type SessionOwner, ShardSession } from "./session.ts";
 import { TopologyCache } from "./topology-cache.ts";
@@ -84,7 +90,7 @@ const REDIRECTS_AT_ONCE = 3;
  */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more than this many unanswered calls may just be busy, so the calls stay with it until another leader is known.
+ * A silent leader with more than this many unanswered calls may just be busy, so the requests stay with it until another leader is known.
  * Otherwise followers would redirect them back, and each stall would double the leader's work.
  */
 const BACKLOG_CALLS = 512;
@@ -102,10 +108,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #options: RunnerOptions;
   readonly #topology: TopologyCache;
   readonly #connections = new Map<string, NodeConnection>();
-  readonly #deadlines: Deadlines<Call>;
+  readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
   /** The unanswered requests for sessions. Writes that wait for a session report the problems of its request. */
-  readonly #openings = new Map<CallSession, Call>();
+  readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;
   /** The node that sends the topology whenever it changes. One is enough, since redirects correct the rest. */
   #subscribedAt: string | undefined;
@@ -129,7 +135,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#options = options;
     this.#env = env;
     this.#topology = new TopologyCache(options.addresses, env.random.below(options.addresses.length));
-    this.#deadlines = new Deadlines<Call>(env.clock, (call) => this.#expire(call));
+    this.#deadlines = new Deadlines<PendingRequest>(env.clock, (pending) => this.#expire(pending));
     this.#search = new LeaderSearch(env.clock, () => this.#refresh());
   }
 
@@ -211,7 +217,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const site = this.#deadlines.isEmpty ? callSite() : undefined;
     try {
       return await new Promise<T>((resolve, reject) => {
-        this.#start(new Call(request, answer, route, resolve as (value: unknown) => void, reject));
+        this.#start(new PendingRequest(request, answer, route, resolve as (value: unknown) => void, reject));
       });
     } catch (error) {
       throw atCaller(error as FlotillaError, site);
@@ -247,9 +253,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    for (let call = this.#deadlines.takeFirst(); call !== undefined; call = this.#deadlines.takeFirst()) {
-      call.problem = "the client was closed";
-      this.#giveUp(call);
+    for (
+      let pending = this.#deadlines.takeFirst();
+      pending !== undefined;
+      pending = this.#deadlines.takeFirst()
+    ) {
+      pending.problem = "the client was closed";
+      this.#giveUp(pending);
     }
     this.#deadlines.stop();
     this.#search.stop();
@@ -260,33 +270,35 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   // The events of connections.
 
-  answered(call: Call, found: ClientResponse): void {
-    const response = asExpected(found, call.answer.kind);
-    const clock = call.isLeaderless ? clockOf(found) : undefined;
+  answered(pending: PendingRequest, found: ClientResponse): void {
+    const response = asExpected(found, pending.answer.kind);
+    const clock = pending.isLeaderless ? clockOf(found) : undefined;
     if (clock !== undefined) {
       this.#time.passed(clock);
       this.#time.heard(timeOf(found), this.#env.clock.nowMs());
     }
-    const { address } = call.connection!;
-    call.connection = undefined;
-    if (call.request.kind === "topology" && call.request.subscribe) this.#subscribed(response, address);
-    if (call.answer === SHARDED_TOPOLOGY && isUnfounded(response)) {
-      call.problemCode = "UNAVAILABLE";
-      call.problem = `${address} says that the cluster is bootstrapping and has no shards yet`;
-      this.#retryLater(call);
-    } else if (response.kind === call.answer.kind) {
-      this.#settle(call);
+    const { address } = pending.connection!;
+    pending.connection = undefined;
+    if (pending.request.kind === "topology" && pending.request.subscribe) this.#subscribed(response, address);
+    if (pending.answer === SHARDED_TOPOLOGY && isUnfounded(response)) {
+      pending.problemCode = "UNAVAILABLE";
+      pending.problem = `${address} says that the cluster is bootstrapping and has no shards yet`;
+      this.#retryLater(pending);
+    } else if (response.kind === pending.answer.kind) {
+      this.#settle(pending);
       // The pages of a snapshot take the same route as the request that opened it.
-      call.resolve(call.answer.pick(response.kind === "snapshot" ? { ...response, address } : response));
-    } else if (response.kind === "unchanged" && call.request.kind === "topology") {
-      this.#settle(call);
-      call.resolve(undefined);
+      pending.resolve(
+        pending.answer.pick(response.kind === "snapshot" ? { ...response, address } : response),
+      );
+    } else if (response.kind === "unchanged" && pending.request.kind === "topology") {
+      this.#settle(pending);
+      pending.resolve(undefined);
     } else if (response.kind === "error") {
-      this.#refused(call, response, address);
+      this.#refused(pending, response, address);
     } else {
-      call.problem = `${address} sent "${response.kind}", which is not a response to this request`;
-      this.#doubt(call);
-      this.#fail(call, "INTERNAL");
+      pending.problem = `${address} sent "${response.kind}", which is not a response to this request`;
+      this.#doubt(pending);
+      this.#fail(pending, "INTERNAL");
     }
   }
 
@@ -303,41 +315,41 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#refreshSoon();
   }
 
-  quiet(call: Call, address: string): void {
-    if (call.settled || call.address !== undefined) return;
-    const isSent = call.connection!.has(call);
+  quiet(pending: PendingRequest, address: string): void {
+    if (pending.settled || pending.address !== undefined) return;
+    const isSent = pending.connection!.has(pending);
     // The change may revoke the caller's own permission, as creating the first user does. A second attempt would then be denied.
-    if (isSent && call.request.kind === "changeUser") return;
-    const mayHaveHappened = call.isChange && isSent;
-    if (mayHaveHappened && call.session === undefined && !call.canRepeat) return;
+    if (isSent && pending.request.kind === "changeUser") return;
+    const mayHaveHappened = pending.isChange && isSent;
+    if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.
-    if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
+    if (pending.slot >= 0) this.#topology.forgetLeader(this.#shardOf(pending), address);
     this.#refreshSoon();
     const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_CALLS;
-    if (isSent && hasBacklog && !isForAnyReplica(call) && this.#lacksLeader(call)) return;
-    if (mayHaveHappened) this.#doubt(call);
-    call.problemCode = "TIMEOUT";
-    call.problem = `${address} is silent`;
-    call.connection!.forget(call);
-    this.#dispatch(call);
+    if (isSent && hasBacklog && !isForAnyReplica(pending) && this.#lacksLeader(pending)) return;
+    if (mayHaveHappened) this.#doubt(pending);
+    pending.problemCode = "TIMEOUT";
+    pending.problem = `${address} is silent`;
+    pending.connection!.forget(pending);
+    this.#dispatch(pending);
   }
 
-  unsendable(call: Call, error: ProtocolError): void {
-    call.problem = error.message;
-    this.#fail(call, error.error);
+  unsendable(pending: PendingRequest, error: ProtocolError): void {
+    pending.problem = error.message;
+    this.#fail(pending, error.error);
   }
 
-  undelivered(call: Call, address: string, sent: boolean, error: Error): void {
-    call.connection = undefined;
-    call.problemCode = sent ? "TIMEOUT" : "UNAVAILABLE";
-    call.problem = sent ? `the connection to ${address} was lost (${error.message})` : error.message;
-    if (sent) this.#doubt(call);
-    if (call.address !== undefined || !this.#mayRetry(call) || this.connectFailure !== undefined) {
-      this.#fail(call, call.problemCode);
-    } else if (call.attempts === 1 && isForAnyReplica(call)) this.#dispatch(call);
-    else this.#retryLater(call);
+  undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void {
+    pending.connection = undefined;
+    pending.problemCode = sent ? "TIMEOUT" : "UNAVAILABLE";
+    pending.problem = sent ? `the connection to ${address} was lost (${error.message})` : error.message;
+    if (sent) this.#doubt(pending);
+    if (pending.address !== undefined || !this.#mayRetry(pending) || this.connectFailure !== undefined) {
+      this.#fail(pending, pending.problemCode);
+    } else if (pending.attempts === 1 && isForAnyReplica(pending)) this.#dispatch(pending);
+    else this.#retryLater(pending);
   }
 
   #subscribed(response: ClientResponse, address: string): void {
@@ -373,7 +385,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const slot = Math.ceil((session.shard * SLOTS) / this.#topology.shards);
     const request = { kind: "openSession", shard: shardId(session.shard) } as const;
     new Promise<number>((resolve, reject) => {
-      const opening = new Call(request, SESSION, { slot }, resolve as (value: unknown) => void, reject);
+      const opening = new PendingRequest(
+        request,
+        SESSION,
+        { slot },
+        resolve as (value: unknown) => void,
+        reject,
+      );
       this.#openings.set(session, opening);
       this.#start(opening);
     })
@@ -381,70 +399,70 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       .then(
         (id) => session.opened(id),
         (error: FlotillaError) => {
-          for (const call of session.failed()) {
-            if (call.settled) continue;
-            call.problem = error.message;
-            this.#fail(call, error.code);
+          for (const pending of session.failed()) {
+            if (pending.settled) continue;
+            pending.problem = error.message;
+            this.#fail(pending, error.code);
           }
         },
       );
   }
 
-  admitted(call: Call): void {
-    this.#dispatch(call);
+  admitted(pending: PendingRequest): void {
+    this.#dispatch(pending);
   }
 
-  #start(call: Call): void {
+  #start(pending: PendingRequest): void {
     if (this.#closed) {
-      call.problem = "the client is closed";
-      call.reject(this.#error(call, "UNAVAILABLE"));
+      pending.problem = "the client is closed";
+      pending.reject(this.#error(pending, "UNAVAILABLE"));
       return;
     }
-    if (call.slot >= 0) this.#routed++;
-    call.deadlineMs = this.#env.clock.nowMs() + this.#options.requestTimeoutMs;
-    this.#deadlines.add(call);
-    if (this.#spansGroups(call)) call.reroute();
-    this.#admit(call);
+    if (pending.slot >= 0) this.#routed++;
+    pending.deadlineMs = this.#env.clock.nowMs() + this.#options.requestTimeoutMs;
+    this.#deadlines.add(pending);
+    if (this.#spansGroups(pending)) pending.reroute();
+    this.#admit(pending);
   }
 
-  #spansGroups({ span }: Call): boolean {
+  #spansGroups({ span }: PendingRequest): boolean {
     if (span === undefined || !this.#topology.hasCoordinator) return false;
     return this.#topology.areApart(shardOfSlot(span[0], this.shards), shardOfSlot(span[1], this.shards));
   }
 
-  #admit(call: Call): void {
-    if (call.isWrite && call.isLeaderless && !this.#windowFor(call).admit(call)) return;
-    const needsSession = call.isWrite && !call.isLeaderless && this.#options.sessions;
-    if (needsSession && !this.#sessionFor(call).admit(call)) return;
-    this.#dispatch(call);
+  #admit(pending: PendingRequest): void {
+    if (pending.isWrite && pending.isLeaderless && !this.#windowFor(pending).admit(pending)) return;
+    const needsSession = pending.isWrite && !pending.isLeaderless && this.#options.sessions;
+    if (needsSession && !this.#sessionFor(pending).admit(pending)) return;
+    this.#dispatch(pending);
   }
 
-  #sessionFor(call: Call): ShardSession {
-    const shard = this.#shardOf(call);
+  #sessionFor(pending: PendingRequest): ShardSession {
+    const shard = this.#shardOf(pending);
     this.#sessions[shard] ??= new ShardSession(shard, this.#options.sessionWindow, this);
     return this.#sessions[shard];
   }
 
-  #windowFor(call: Call): WriteWindow {
-    const shard = this.#shardOf(call);
+  #windowFor(pending: PendingRequest): WriteWindow {
+    const shard = this.#shardOf(pending);
     this.#windows[shard] ??= new WriteWindow((next) => this.#dispatch(next));
     return this.#windows[shard];
   }
 
-  #shardOf(call: Call): number {
-    return shardOfSlot(call.slot, this.#topology.shards);
+  #shardOf(pending: PendingRequest): number {
+    return shardOfSlot(pending.slot, this.#topology.shards);
   }
 
-  #dispatch(call: Call): void {
-    // `close` fails the calls one by one, and each may release a call that was waiting for it. Do not send that call.
+  #dispatch(pending: PendingRequest): void {
+    // `close` fails the requests one by one, and each may release a request that was waiting for it. Do not send that call.
     if (this.#closed) return;
-    call.attempts++;
-    if (this.#hasDownNodes) this.#reviveNodes(call.attempts > 1);
-    if (call.isLeaderless) this.#noteTime(call);
-    this.#connectionTo(this.#target(call)).send(call);
+    pending.attempts++;
+    if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
+    if (pending.isLeaderless) this.#noteTime(pending);
+    this.#connectionTo(this.#target(pending)).send(pending);
   }
 
-  #noteTime({ isWrite, lateAttempts, request }: Call): void {
+  #noteTime({ isWrite, lateAttempts, request }: PendingRequest): void {
     setClock(request, this.#time.highest);
     if (isWrite) setLimit(request, this.#time.limit(this.#env.clock.nowMs(), lateAttempts));
   }
@@ -453,14 +471,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    * Marks the outcome of a change as unknown: its last attempt may have been executed, or may still be. In a leaderless keyspace, the
    * client also advances its clock past any timestamp that this attempt can get, so that its later writes win over it.
    */
-  #doubt(call: Call): void {
-    if (!call.isChange) return;
-    call.mayHaveHappened = true;
-    if (call.isLeaderless) this.#time.passed(limitOf(call.request)!);
+  #doubt(pending: PendingRequest): void {
+    if (!pending.isChange) return;
+    pending.mayHaveHappened = true;
+    if (pending.isLeaderless) this.#time.passed(limitOf(pending.request)!);
   }
 
   /**
-   * Tries to reach the nodes that are down, without making a call wait for them. `isUrgent`: the other nodes may not be able to serve
+   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent`: the other nodes may not be able to serve
    * the client, because they are cut off from the majority.
    */
   #reviveNodes(isUrgent: boolean): void {
@@ -490,14 +508,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     );
   }
 
-  #target(call: Call): string {
-    if (call.address !== undefined) return call.address;
-    if (call.slot >= 0) {
-      const shard = this.#shardOf(call);
+  #target(pending: PendingRequest): string {
+    if (pending.address !== undefined) return pending.address;
+    if (pending.slot >= 0) {
+      const shard = this.#shardOf(pending);
       // After a redirect the leader is asked.
       const address =
-        isForAnyReplica(call) && call.redirects === 0
-          ? this.#replicaChoice.choose(this.#topology.replicasOf(shard), this.#stateOf, call.refusedBy)
+        isForAnyReplica(pending) && pending.redirects === 0
+          ? this.#replicaChoice.choose(this.#topology.replicasOf(shard), this.#stateOf, pending.refusedBy)
           : this.#topology.leaderOf(shard);
       if (address !== undefined && this.#isUsable(address)) return address;
     }
@@ -517,136 +535,141 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return connection;
   }
 
-  #refused(call: Call, response: ErrorResponse, address: string): void {
+  #refused(pending: PendingRequest, response: ErrorResponse, address: string): void {
     const { error } = response;
     const facts = ERRORS[error];
-    call.refusedBy = address;
-    call.problemCode = error;
-    call.problem = `${address} says ${error}: ${response.message}`;
+    pending.refusedBy = address;
+    pending.problemCode = error;
+    pending.problem = `${address} says ${error}: ${response.message}`;
     if (error === "NOT_LEADER") {
-      this.#redirected(call, address, response.leader?.address);
+      this.#redirected(pending, address, response.leader?.address);
       return;
     }
     const first = this.#subscribedAt ?? address;
-    if (error === "UNAUTHENTICATED" && call.slot < 0 && call.address === undefined && first !== address) {
+    if (
+      error === "UNAUTHENTICATED" &&
+      pending.slot < 0 &&
+      pending.address === undefined &&
+      first !== address
+    ) {
       // Only the node on the client's own machine accepts the first user. That node has served the topology.
-      this.#connectionTo(first).send(call);
+      this.#connectionTo(first).send(pending);
       return;
     }
-    if (error === "CROSS_SHARD" && call.span !== undefined) {
+    if (error === "CROSS_SHARD" && pending.span !== undefined) {
       this.#refreshSoon();
       if (this.#topology.hasCoordinator) {
-        call.reroute();
-        this.#admit(call);
+        pending.reroute();
+        this.#admit(pending);
         return;
       }
     }
     if (error === "TOO_LATE") {
       // The response has corrected the client's idea of the cluster's time, so the first retry needs no delay.
-      if (call.lateAttempts++ === 0) this.#dispatch(call);
-      else this.#retryLater(call);
+      if (pending.lateAttempts++ === 0) this.#dispatch(pending);
+      else this.#retryLater(pending);
       return;
     }
-    if (error === "SESSION_EXPIRED" && call.session !== undefined && !call.mayHaveHappened) {
+    if (error === "SESSION_EXPIRED" && pending.session !== undefined && !pending.mayHaveHappened) {
       // This write did not happen, so it can start again with a new session.
-      if ("stamp" in call.request) call.session.expired(call.request.stamp.session);
+      if ("stamp" in pending.request) pending.session.expired(pending.request.stamp.session);
       // If more clients write than a shard remembers sessions, each new session ends another client's. So only the first retry
       // is immediate.
-      if (call.attempts === 1) this.#admit(call);
-      else this.#retryLater(call, this.#admitAgain);
+      if (pending.attempts === 1) this.#admit(pending);
+      else this.#retryLater(pending, this.#admitAgain);
       return;
     }
     // Nodes before version 0.4.0 also say UNAVAILABLE if they have forwarded an administrative change and got no answer.
-    if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !call.isWrite)) this.#doubt(call);
-    if (!facts.retryable || !this.#mayRetry(call)) {
-      this.#fail(call, error);
+    if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
+    if (!facts.retryable || !this.#mayRetry(pending)) {
+      this.#fail(pending, error);
       return;
     }
-    if (error === "UNAVAILABLE" && isBlockedMessage(response.message)) call.session?.blocked(call);
+    if (error === "UNAVAILABLE" && isBlockedMessage(response.message)) pending.session?.blocked(pending);
     else if (error !== "OVERLOADED" && error !== "READ_ONLY") {
       // The node knows no leader, or has lost its leadership. Another node may know more.
-      if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
+      if (pending.slot >= 0) this.#topology.forgetLeader(this.#shardOf(pending), address);
       this.#refreshSoon();
       // The client may have found the new leader while this attempt was in flight.
-      if (call.slot >= 0 && !isForAnyReplica(call) && !this.#lacksLeader(call)) {
-        this.#dispatch(call);
+      if (pending.slot >= 0 && !isForAnyReplica(pending) && !this.#lacksLeader(pending)) {
+        this.#dispatch(pending);
         return;
       }
     }
-    this.#retryLater(call);
+    this.#retryLater(pending);
   }
 
-  #redirected(call: Call, from: string, to: string | undefined): void {
-    if (call.address !== undefined) {
-      this.#fail(call, "NOT_LEADER");
+  #redirected(pending: PendingRequest, from: string, to: string | undefined): void {
+    if (pending.address !== undefined) {
+      this.#fail(pending, "NOT_LEADER");
       return;
     }
-    if (call.redirects++ === 0) this.#misrouted++;
+    if (pending.redirects++ === 0) this.#misrouted++;
     const leader = to === undefined ? undefined : this.#connections.get(to);
-    if (leader?.isDown === true && (!leader.wasReady || call.redirects > REDIRECTS_BEFORE_FORWARDING)) {
+    if (leader?.isDown === true && (!leader.wasReady || pending.redirects > REDIRECTS_BEFORE_FORWARDING)) {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }
     // Followers name a dead leader until they notice its failure.
     const isLost = leader?.isDown === true && leader.wasReady;
-    if (call.slot >= 0 && to !== undefined && to !== from && !isLost) {
-      const isFound = this.#lacksLeader(call) && this.#isUsable(to);
-      this.#topology.learnLeader(this.#shardOf(call), to);
+    if (pending.slot >= 0 && to !== undefined && to !== from && !isLost) {
+      const isFound = this.#lacksLeader(pending) && this.#isUsable(to);
+      this.#topology.learnLeader(this.#shardOf(pending), to);
       if (isFound) this.#retryFound();
-      if (isFound || call.redirects <= REDIRECTS_AT_ONCE) {
-        this.#dispatch(call);
+      if (isFound || pending.redirects <= REDIRECTS_AT_ONCE) {
+        this.#dispatch(pending);
         return;
       }
-    } else if (call.slot >= 0) {
-      this.#topology.forgetLeader(this.#shardOf(call), from);
+    } else if (pending.slot >= 0) {
+      this.#topology.forgetLeader(this.#shardOf(pending), from);
     }
     this.#refreshSoon();
-    this.#retryLater(call);
+    this.#retryLater(pending);
   }
 
-  #mayRetry(call: Call): boolean {
-    return !call.mayHaveHappened || call.session !== undefined || call.canRepeat;
+  #mayRetry(pending: PendingRequest): boolean {
+    return !pending.mayHaveHappened || pending.session !== undefined || pending.canRepeat;
   }
 
   /** Retries after a delay that grows with each attempt. It is partly random, so that clients do not all retry at the same time. */
-  #retryLater(call: Call, retry = this.#dispatchAgain): void {
-    if (retry === this.#dispatchAgain && this.#lacksLeader(call)) this.#search.add(call);
-    const isParked = this.#search.isParked(call) && !isForAnyReplica(call);
+  #retryLater(pending: PendingRequest, retry = this.#dispatchAgain): void {
+    if (retry === this.#dispatchAgain && this.#lacksLeader(pending)) this.#search.add(pending);
+    const isParked = this.#search.isParked(pending) && !isForAnyReplica(pending);
     const ceilingMs = isParked
       ? Math.min(PARKED_MS, this.#options.requestTimeoutMs / 4)
-      : Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(call.attempts, 10));
+      : Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(pending.attempts, 10));
     const delayMs = ceilingMs * (0.5 + 0.5 * this.#env.random.float());
-    call.backoff = this.#env.clock.timer(delayMs, () => {
-      this.#endBackoff(call);
-      retry(call);
+    pending.backoff = this.#env.clock.timer(delayMs, () => {
+      this.#endBackoff(pending);
+      retry(pending);
     });
   }
 
-  #endBackoff(call: Call): void {
-    call.backoff?.cancel();
-    call.backoff = undefined;
-    this.#search.delete(call);
+  #endBackoff(pending: PendingRequest): void {
+    pending.backoff?.cancel();
+    pending.backoff = undefined;
+    this.#search.delete(pending);
   }
 
-  /** Whether the call needs a leader, and the client knows none that it can reach. */
-  #lacksLeader(call: Call): boolean {
-    if (call.slot < 0 || call.isLeaderless) return false;
-    const leader = this.#topology.leaderOf(this.#shardOf(call));
+  /** Whether the request needs a leader, and the client knows none that it can reach. */
+  #lacksLeader(pending: PendingRequest): boolean {
+    if (pending.slot < 0 || pending.isLeaderless) return false;
+    const leader = this.#topology.leaderOf(this.#shardOf(pending));
     return leader === undefined || !this.#isUsable(leader);
   }
 
-  /** Retries the calls whose leader is known now, without the rest of their delay. */
+  /** Retries the requests whose leader is known now, without the rest of their delay. */
   #retryFound(): void {
-    for (const call of this.#search.calls) {
-      if (this.#lacksLeader(call)) continue;
-      this.#endBackoff(call);
-      this.#dispatch(call);
+    for (const pending of this.#search.pendingRequests) {
+      if (this.#lacksLeader(pending)) continue;
+      this.#endBackoff(pending);
+      this.#dispatch(pending);
     }
   }
 
-  readonly #dispatchAgain = (call: Call): void => this.#dispatch(call);
+  readonly #dispatchAgain = (pending: PendingRequest): void => this.#dispatch(pending);
 
-  readonly #admitAgain = (call: Call): void => this.#admit(call);
+  readonly #admitAgain = (pending: PendingRequest): void => this.#admit(pending);
 
   #refreshSoon(): void {
     if (this.#closed || this.shards === 0) return;
@@ -658,19 +681,19 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.refresh().catch(() => undefined);
   }
 
-  #expire(call: Call): void {
-    const { problem, problemCode } = this.#lastProblem(call);
-    call.problem = problem;
-    call.problemCode = problemCode;
-    this.#giveUp(call);
+  #expire(pending: PendingRequest): void {
+    const { problem, problemCode } = this.#lastProblem(pending);
+    pending.problem = problem;
+    pending.problemCode = problemCode;
+    this.#giveUp(pending);
   }
 
   /** What an expired call was waiting for. */
-  #lastProblem(call: Call): Pick<Call, "problem" | "problemCode"> {
-    const { connection } = call;
+  #lastProblem(pending: PendingRequest): Pick<PendingRequest, "problem" | "problemCode"> {
+    const { connection } = pending;
     // The error of an earlier attempt says more than the missing answer to the last one.
-    const before = call.problem === "" ? "" : ` (before that: ${call.problem})`;
-    if (connection?.has(call)) {
+    const before = pending.problem === "" ? "" : ` (before that: ${pending.problem})`;
+    if (connection?.has(pending)) {
       return { problem: `${connection.address} did not respond in time${before}`, problemCode: "TIMEOUT" };
     }
     if (connection !== undefined) {
@@ -678,49 +701,51 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       return { problem, problemCode: "UNAVAILABLE" };
     }
     const opening =
-      call.attempts === 0 && call.session !== undefined ? this.#openings.get(call.session) : undefined;
-    if (opening === undefined) return call;
+      pending.attempts === 0 && pending.session !== undefined
+        ? this.#openings.get(pending.session)
+        : undefined;
+    if (opening === undefined) return pending;
     const { problem, problemCode } = this.#lastProblem(opening);
     return { problem: failureOf(opening, problem), problemCode };
   }
 
-  /** Fails a call that was already removed from the list of deadlines. */
-  #giveUp(call: Call): void {
-    if (call.connection?.has(call)) {
-      call.connection.forget(call);
-      this.#doubt(call);
+  /** Fails a request that was already removed from the list of deadlines. */
+  #giveUp(pending: PendingRequest): void {
+    if (pending.connection?.has(pending)) {
+      pending.connection.forget(pending);
+      this.#doubt(pending);
     }
-    this.#finish(call);
+    this.#finish(pending);
     // An administrative change that a node has refused keeps that error, which says more than TIMEOUT.
-    const isTimeout = call.mayHaveHappened && (call.isWrite || call.refusedBy === undefined);
-    call.reject(this.#error(call, isTimeout ? "TIMEOUT" : call.problemCode));
+    const isTimeout = pending.mayHaveHappened && (pending.isWrite || pending.refusedBy === undefined);
+    pending.reject(this.#error(pending, isTimeout ? "TIMEOUT" : pending.problemCode));
   }
 
-  #fail(call: Call, code: ErrorName): void {
-    this.#settle(call);
-    call.reject(this.#error(call, code));
+  #fail(pending: PendingRequest, code: ErrorName): void {
+    this.#settle(pending);
+    pending.reject(this.#error(pending, code));
   }
 
-  #settle(call: Call): void {
-    this.#deadlines.remove(call);
-    this.#finish(call);
+  #settle(pending: PendingRequest): void {
+    this.#deadlines.remove(pending);
+    this.#finish(pending);
   }
 
-  #finish(call: Call): void {
-    call.settled = true;
-    call.connection = undefined;
-    if (call.backoff !== undefined) this.#endBackoff(call);
-    if (call.session !== undefined) call.session.finished(call);
-    call.window?.finished(call);
+  #finish(pending: PendingRequest): void {
+    pending.settled = true;
+    pending.connection = undefined;
+    if (pending.backoff !== undefined) this.#endBackoff(pending);
+    if (pending.session !== undefined) pending.session.finished(pending);
+    pending.window?.finished(pending);
   }
 
-  #error(call: Call, code: ErrorName): FlotillaError {
+  #error(pending: PendingRequest, code: ErrorName): FlotillaError {
     // NOT_AN_INTEGER shows that the write was executed and changed nothing. The shard gives all attempts that same result, so the outcome
     // is known even after a timeout.
-    const outcome: Outcome = call.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
+    const outcome: Outcome = pending.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
-    const consequence = call.isChange && !call.problem.endsWith(words) ? `; ${words}` : "";
-    return new FlotillaError(code, `${failureOf(call, call.problem)}${consequence}`, outcome);
+    const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";
+    return new FlotillaError(code, `${failureOf(pending, pending.problem)}${consequence}`, outcome);
   }
 }
 
@@ -733,7 +758,7 @@ function asExpected(response: ClientResponse, expected: ClientResponse["kind"]):
 }
 
 /** Whether any replica can serve this: a stale read, or a request to a leaderless keyspace. */
-function isForAnyReplica({ isLeaderless, request }: Call): boolean {
+function isForAnyReplica({ isLeaderless, request }: PendingRequest): boolean {
   return isLeaderless || ("consistency" in request && request.consistency === "stale");
 }
 
@@ -743,7 +768,7 @@ function isUnfounded(response: ClientResponse): boolean {
 }
 
 /** An error message: the request, the number of attempts, and the reason. */
-function failureOf({ request, attempts }: Call, problem: string): string {
+function failureOf({ request, attempts }: PendingRequest, problem: string): string {
   const tries = attempts === 0 ? "" : ` after ${attempts} attempt${attempts === 1 ? "" : "s"}`;
   return `${describeRequest(request)} failed${tries}: ${problem === "" ? "no node was asked yet" : problem}`;
 }

@@ -3,25 +3,25 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { BOOLEAN } from "./answers.ts";
-import { Call } from "./call.ts";
+import { PendingRequest } from "./pending-request.ts";
 import { ShardSession } from "./session.ts";
 
-const write = (): Call =>
-  new Call(
+const write = (): PendingRequest =>
+  new PendingRequest(
     { kind: "delete", stamp: NO_SESSION, key: new Uint8Array() },
     BOOLEAN,
     { slot: 0 },
     () => undefined,
     () => undefined,
   );
-const stampOf = (call: Call) => (call.request as { stamp: typeof NO_SESSION }).stamp;
+const stampOf = (pending: PendingRequest) => (pending.request as { stamp: typeof NO_SESSION }).stamp;
 
 function opened(window: number) {
-  const admitted: Call[] = [];
+  const admitted: PendingRequest[] = [];
   let openings = 0;
   const session = new ShardSession(0, window, {
     openSession: () => void openings++,
-    admitted: (call) => void admitted.push(call),
+    admitted: (pending) => void admitted.push(pending),
   });
   const first = write();
   expect(session.admit(first)).toBe(false);
@@ -86,8 +86,8 @@ test("numbers are dense, within the window, and acknowledged only when answered,
   const waitingAnswer = [first];
   let sequences = 1;
   for (let step = 0; step < 5000; step++) {
-    const call = write();
-    if (session.admit(call)) waitingAnswer.push(call);
+    const pending = write();
+    if (session.admit(pending)) waitingAnswer.push(pending);
     admitted.length = 0;
     for (let n = random.below(3); n > 0 && waitingAnswer.length > 0; n--) {
       const [done] = waitingAnswer.splice(random.below(waitingAnswer.length), 1);
@@ -95,7 +95,7 @@ test("numbers are dense, within the window, and acknowledged only when answered,
       session.finished(done!);
     }
     waitingAnswer.push(...admitted);
-    for (const { request } of [...admitted, call].map((c) => ({ request: stampOf(c) }))) {
+    for (const { request } of [...admitted, pending].map((c) => ({ request: stampOf(c) }))) {
       if (request.session === 0) continue;
       sequences = Math.max(sequences, request.sequence);
       expect(request.sequence - request.acknowledgedBelow).toBeLessThan(16);
@@ -104,7 +104,7 @@ test("numbers are dense, within the window, and acknowledged only when answered,
       }
     }
   }
-  const given = new Set([...answered, ...waitingAnswer.map((call) => stampOf(call).sequence)]);
+  const given = new Set([...answered, ...waitingAnswer.map((pending) => stampOf(pending).sequence)]);
   expect(given.size).toBe(sequences);
 });
 

@@ -8,14 +8,14 @@
  * further writes open a new session instead, and the blocked write keeps its stamp of the old one.
  */
 import { assert } from "../lib/assert.ts";
-import type { Call } from "./call.ts";
+import type { PendingRequest } from "./pending-request.ts";
 
 /** Sends requests for a session. */
 export interface SessionOwner {
   /** Asks the shard for a session, and calls `opened` or `failed` of `session` with the result. */
   openSession(session: ShardSession): void;
-  /** The call was stamped and can be sent. */
-  admitted(call: Call): void;
+  /** The request was stamped and can be sent. */
+  admitted(pending: PendingRequest): void;
 }
 
 const UNANSWERED = 0;
@@ -33,7 +33,7 @@ export class ShardSession {
   #acknowledgedBelow = 1;
   /** For each number from `#acknowledgedBelow` on, at the index `number % #window`: `UNANSWERED`, `ANSWERED` or `BLOCKED`. */
   readonly #states: Uint8Array;
-  #waiting: Call[] = [];
+  #waiting: PendingRequest[] = [];
   #waitingFrom = 0;
 
   constructor(shard: number, window: number, owner: SessionOwner) {
@@ -44,20 +44,20 @@ export class ShardSession {
   }
 
   /** Stamps a write. `false`: it waits for the session or for room in the window, and `admitted` is called later. */
-  admit(call: Call): boolean {
-    call.session = this;
+  admit(pending: PendingRequest): boolean {
+    pending.session = this;
     if (this.#id !== 0 && this.#waitingFrom === this.#waiting.length && this.#hasRoom()) {
-      this.#stamp(call);
+      this.#stamp(pending);
       return true;
     }
-    this.#waiting.push(call);
+    this.#waiting.push(pending);
     if (this.#id === 0 || this.#isStuck()) this.#open();
     return false;
   }
 
-  /** A call has ended, with a result or with an error. It will not be sent again. */
-  finished(call: Call): void {
-    if (!this.#mark(call, ANSWERED)) return;
+  /** A request has ended, with a result or with an error. It will not be sent again. */
+  finished(pending: PendingRequest): void {
+    if (!this.#mark(pending, ANSWERED)) return;
     while (
       this.#acknowledgedBelow < this.#nextSequence &&
       this.#states[this.#acknowledgedBelow % this.#window] === ANSWERED
@@ -68,9 +68,9 @@ export class ShardSession {
     this.#drain();
   }
 
-  /** A lock of a transaction across groups blocks the call. It may be retried until its deadline, and stays unconfirmed for that long. */
-  blocked(call: Call): void {
-    if (this.#mark(call, BLOCKED)) this.#drain();
+  /** A lock of a transaction across groups blocks the request. It may be retried until its deadline, and stays unconfirmed for that long. */
+  blocked(pending: PendingRequest): void {
+    if (this.#mark(pending, BLOCKED)) this.#drain();
   }
 
   opened(id: number): void {
@@ -82,13 +82,13 @@ export class ShardSession {
     this.#drain();
   }
 
-  /** The session could not be opened. Removes and returns the calls that wait for it. */
-  failed(): Call[] {
+  /** The session could not be opened. Removes and returns the requests that wait for it. */
+  failed(): PendingRequest[] {
     this.#opening = false;
-    const calls = this.#waiting.slice(this.#waitingFrom);
+    const pendingRequests = this.#waiting.slice(this.#waitingFrom);
     this.#waiting = [];
     this.#waitingFrom = 0;
-    return calls;
+    return pendingRequests;
   }
 
   /** The shard does not know session `id` any more. The next write opens a new one. */
@@ -96,8 +96,8 @@ export class ShardSession {
     if (this.#id === id) this.#id = 0;
   }
 
-  /** Records the state of a call's number. `false`: the call has no stamp of the current session. */
-  #mark({ request }: Call, state: number): boolean {
+  /** Records the state of a request's number. `false`: the request has no stamp of the current session. */
+  #mark({ request }: PendingRequest, state: number): boolean {
     if (!("stamp" in request)) return false;
     const { session, sequence } = request.stamp;
     if (session === 0 || session !== this.#id) return false;
@@ -121,9 +121,9 @@ export class ShardSession {
     return this.#nextSequence - this.#acknowledgedBelow < this.#window;
   }
 
-  #stamp(call: Call): void {
-    assert("stamp" in call.request, `a ${call.request.kind} has no stamp`);
-    call.request.stamp = {
+  #stamp(pending: PendingRequest): void {
+    assert("stamp" in pending.request, `a ${pending.request.kind} has no stamp`);
+    pending.request.stamp = {
       session: this.#id,
       sequence: this.#nextSequence++,
       acknowledgedBelow: this.#acknowledgedBelow,
@@ -137,10 +137,10 @@ export class ShardSession {
         return;
       }
       if (!this.#hasRoom()) return;
-      const call = this.#waiting[this.#waitingFrom++]!;
-      if (call.settled) continue;
-      this.#stamp(call);
-      this.#owner.admitted(call);
+      const pending = this.#waiting[this.#waitingFrom++]!;
+      if (pending.settled) continue;
+      this.#stamp(pending);
+      this.#owner.admitted(pending);
     }
     if (this.#waitingFrom === this.#waiting.length && this.#waitingFrom > 0) {
       this.#waiting = [];

@@ -1,30 +1,30 @@
 import { expect, test } from "bun:test";
 import { NO_SESSION } from "../../protocol/messages.ts";
 import { BOOLEAN } from "./answers.ts";
-import { Call } from "./call.ts";
+import { PendingRequest } from "./pending-request.ts";
 import { WriteWindow } from "./write-window.ts";
 
 const COUNT = 100_000;
 const ignore = () => {};
 
-function newCall(): Call {
+function newCall(): PendingRequest {
   const request = { kind: "delete", stamp: NO_SESSION, key: new Uint8Array(0) } as const;
-  return new Call({ ...request }, BOOLEAN, { slot: 0, isLeaderless: true }, ignore, ignore);
+  return new PendingRequest({ ...request }, BOOLEAN, { slot: 0, isLeaderless: true }, ignore, ignore);
 }
 
 test("only so many writes are under way, and each one that ends lets another go", () => {
-  const sent: Call[] = [];
-  const send = (call: Call) => {
-    call.attempts++;
-    sent.push(call);
+  const sent: PendingRequest[] = [];
+  const send = (pending: PendingRequest) => {
+    pending.attempts++;
+    sent.push(pending);
   };
   const window = new WriteWindow(send);
-  const calls = Array.from({ length: 1_000 }, newCall);
-  for (const call of calls) if (window.admit(call)) send(call);
+  const pendingRequests = Array.from({ length: 1_000 }, newCall);
+  for (const pending of pendingRequests) if (window.admit(pending)) send(pending);
   const atOnce = sent.length;
   expect(atOnce).toBeLessThan(1_000);
   // The first one that waits has had its time.
-  const expired = calls[atOnce]!;
+  const expired = pendingRequests[atOnce]!;
   expired.settled = true;
   window.finished(expired);
   expect(sent).toHaveLength(atOnce);
@@ -33,20 +33,20 @@ test("only so many writes are under way, and each one that ends lets another go"
     window.finished(sent[at]!);
     expect(sent.length - at - 1).toBeLessThanOrEqual(atOnce);
   }
-  expect(sent).toEqual(calls.filter((call) => call !== expired));
+  expect(sent).toEqual(pendingRequests.filter((pending) => pending !== expired));
   expect(window.admit(newCall())).toBe(true);
 });
 
 test("any number of writes may fail at once", () => {
   let failed = 0;
-  const fail = (call: Call) => {
-    call.attempts++;
-    call.settled = true;
+  const fail = (pending: PendingRequest) => {
+    pending.attempts++;
+    pending.settled = true;
     failed++;
-    window.finished(call);
+    window.finished(pending);
   };
   const window = new WriteWindow(fail);
-  const admitted = Array.from({ length: COUNT }, newCall).filter((call) => window.admit(call));
-  for (const call of admitted) fail(call);
+  const admitted = Array.from({ length: COUNT }, newCall).filter((pending) => window.admit(pending));
+  for (const pending of admitted) fail(pending);
   expect(failed).toBe(COUNT);
 });

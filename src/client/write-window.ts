@@ -1,4 +1,4 @@
-import type { Call } from "./call.ts";
+import type { PendingRequest } from "./pending-request.ts";
 
 /** Enough for tens of thousands of writes to a shard a second, if each takes a few milliseconds. */
 const UNDER_WAY_MAX = 256;
@@ -8,21 +8,21 @@ const UNDER_WAY_MAX = 256;
  * (`protocol/client/causal-clock.ts`), and so would refuse the last ones of very many.
  */
 export class WriteWindow {
-  readonly #send: (call: Call) => void;
+  readonly #send: (pending: PendingRequest) => void;
   #underWay = 0;
-  #waiting: Call[] = [];
+  #waiting: PendingRequest[] = [];
   #waitingFrom = 0;
   #isDraining = false;
 
-  constructor(send: (call: Call) => void) {
+  constructor(send: (pending: PendingRequest) => void) {
     this.#send = send;
   }
 
   /** `false`: the write waits, and is sent later. */
-  admit(call: Call): boolean {
-    call.window = this;
+  admit(pending: PendingRequest): boolean {
+    pending.window = this;
     if (this.#underWay === UNDER_WAY_MAX) {
-      this.#waiting.push(call);
+      this.#waiting.push(pending);
       return false;
     }
     this.#underWay++;
@@ -30,9 +30,9 @@ export class WriteWindow {
   }
 
   /** A write has ended, with a result or with an error. */
-  finished(call: Call): void {
+  finished(pending: PendingRequest): void {
     // It has waited in vain.
-    if (call.attempts === 0) return;
+    if (pending.attempts === 0) return;
     this.#underWay--;
     // What is sent may fail at once, and so end during `#send`.
     if (this.#isDraining) return;

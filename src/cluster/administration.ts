@@ -22,7 +22,7 @@ import type {
 } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
-import type { QuorumService } from "../leaderless/quorum-service.ts";
+import type { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import { parseAddress } from "../lib/address.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import {
@@ -84,7 +84,7 @@ export interface AdministrationDependencies {
   readonly network: Pick<PeerNetwork, "forward">;
   readonly placement: Placement;
   readonly recovery: Pick<Recovery, "begin">;
-  readonly leaderless: Pick<QuorumService, "repair">;
+  readonly leaderless: Pick<LeaderlessService, "repair">;
   readonly users: Users;
   readonly administrators: Pick<Administrators, "approve">;
   readonly requirements: Requirements;
@@ -239,7 +239,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
       answerLocally: (request) => (request.dryRun ? dryRun(membership, placement) : undefined),
       decide: (_request: Rebalance) => {
         placement.driver.reconsider();
-        placement.driver.turn();
+        placement.driver.tick();
         return { kind: "placement", placement: placement.status() };
       },
     },

@@ -41,9 +41,9 @@ const SLICE_MS = 5;
 /** A round starts no further run after this share of the time for which other requests wait for the locks of the batch. */
 const ROUND_SHARE = 1 / 10;
 /** A batch starts no round that would end after this share of that time, if requests wait for the next batch. */
-const TURN_SHARE = 2 / 5;
+const BATCH_SHARE = 2 / 5;
 /** The same if none do. Others may still wait for its locks. */
-const UNCONTESTED_TURN_SHARE = 4 / 5;
+const UNCONTESTED_BATCH_SHARE = 4 / 5;
 
 /**
  * Brings a batch to the point where it can be committed: its requests have run in order, and all that they have used is locked.
@@ -54,7 +54,7 @@ const UNCONTESTED_TURN_SHARE = 4 / 5;
  *
  * A step that needs many rounds continues in batches of its own, which take turns with those of the other requests.
  */
-export class Batch {
+export class CoordinatorBatch {
   readonly runs: Runs;
   readonly fetcher: Fetcher;
   /** The requests that are left for a later batch. */
@@ -107,12 +107,12 @@ export class Batch {
       const first = this.#requests[0]!;
       const found = firstRun?.pending === first ? [...firstRun.misses.guesses.values()] : [];
       if (runs.list.length === 0) first.search.addRound(roundMs, found);
-      const isTurnOver = nowMs + roundMs - startedMs >= this.#turnMs(isShared);
+      const isTimeUp = nowMs + roundMs - startedMs >= this.#durationMsMax(isShared);
       if (!isShared) this.#limitStep(first, roundMs);
       // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or scans.
       const ends = isShared
-        ? isTurnOver || round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX
-        : isTurnOver && found.length > 0 && this.#keys.exhausted === undefined;
+        ? isTimeUp || round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX
+        : isTimeUp && found.length > 0 && this.#keys.exhausted === undefined;
       if (!ends) continue;
       first.isAlone ||= runs.list.length === 0;
       break;
@@ -120,9 +120,9 @@ export class Batch {
     this.#postponeRemaining();
   }
 
-  #turnMs(isShared: boolean): number {
+  #durationMsMax(isShared: boolean): number {
     const { deps, queue } = this.#context;
-    return deps.timings.waitMs * (isShared || queue.length > 0 ? TURN_SHARE : UNCONTESTED_TURN_SHARE);
+    return deps.timings.waitMs * (isShared || queue.length > 0 ? BATCH_SHARE : UNCONTESTED_BATCH_SHARE);
   }
 
   /** Fetches what the runs have missed, and discards the runs from the first one that the new data affects. */

@@ -12,7 +12,7 @@ import { TransactionAborted } from "../data/errors.ts";
 import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
-import { positionOf } from "../replica/state/positions.ts";
+import { keyspaceShardOf } from "../replica/state/keyspace-shards.ts";
 import type { StoredKeys } from "../replica/write/stored-keys.ts";
 import { FetchedCollection, readWhole } from "./fetched-collection.ts";
 import { FetchedScans } from "./fetched-scans.ts";
@@ -96,7 +96,7 @@ export class FetchedKeys implements StoredKeys {
   readonly #keys = new KeyMap<FetchedKey>();
   readonly #collections = new Map<string, FetchedCollection>();
   readonly #scans = new Map<string, FetchedScans>();
-  /** By `positionOf`. */
+  /** By `keyspaceShardOf`. */
   readonly #lockedShards = new Set<number>();
 
   constructor(shards: ShardRange, keptPages: KeptPages) {
@@ -140,7 +140,7 @@ export class FetchedKeys implements StoredKeys {
         return fetched !== undefined && !fetched.entry?.lacksValue;
       }
       case "shard":
-        return this.#lockedShards.has(positionOf(need.shard, need.keyspace));
+        return this.#lockedShards.has(keyspaceShardOf(need.shard, need.keyspace));
       case "page":
         return this.#collectionOf(need, need.id).pages.has(need.page);
       case "scan":
@@ -176,7 +176,7 @@ export class FetchedKeys implements StoredKeys {
     else if (need.kind === "scan" && found.kind === "scan") {
       this.#scansOf(need, need.keysOnly).add(need.start, found);
       for (const { key, value } of found.entries) this.bytes += ITEM_BYTES + key.length + value.length;
-    } else this.#lockedShards.add(positionOf(need.shard, need.keyspace));
+    } else this.#lockedShards.add(keyspaceShardOf(need.shard, need.keyspace));
   }
 
   /** Further values and pages to fetch with those that the runs have missed. */
@@ -265,7 +265,7 @@ export class FetchedKeys implements StoredKeys {
     const id = entry.isCollection ? usageOf(entry.value).id : 0;
     if (id === 0) return;
     const collection = new FetchedCollection(need, entry.value);
-    this.#collections.set(`${positionOf(need.shard, need.keyspace)} ${id}`, collection);
+    this.#collections.set(`${keyspaceShardOf(need.shard, need.keyspace)} ${id}`, collection);
     for (const { page, value } of found.pages) this.#addPage(collection, page, value);
   }
 
@@ -276,11 +276,11 @@ export class FetchedKeys implements StoredKeys {
 
   /** A command learns the id of a collection from its key, so that is fetched. */
   #collectionOf({ shard, keyspace }: Place, id: number): FetchedCollection {
-    return this.#collections.get(`${positionOf(shard, keyspace)} ${id}`)!;
+    return this.#collections.get(`${keyspaceShardOf(shard, keyspace)} ${id}`)!;
   }
 
   #scansOf({ shard, keyspace }: Place, keysOnly: boolean): FetchedScans {
-    const name = `${positionOf(shard, keyspace)} ${keysOnly}`;
+    const name = `${keyspaceShardOf(shard, keyspace)} ${keysOnly}`;
     if (!this.#scans.has(name)) this.#scans.set(name, new FetchedScans());
     return this.#scans.get(name)!;
   }

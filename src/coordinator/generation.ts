@@ -12,7 +12,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import type { CoordinatorWrite } from "../replica/write/group-write.ts";
 import { notLeader } from "../replica/write/write-queue.ts";
-import { Batch, type BatchContext } from "./batch.ts";
+import { type BatchContext, CoordinatorBatch } from "./batch.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { abortOf, Finisher } from "./finisher.ts";
 import type { KeptWaits } from "./kept-waits.ts";
@@ -150,7 +150,7 @@ export class Generation {
    */
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
-    const batch = new Batch(this.#context, id, requests);
+    const batch = new CoordinatorBatch(this.#context, id, requests);
     await batch.prepare();
     this.#queue.putBack(batch.postponed);
     if (this.#isOver) this.#queue.failAll(notLeader());
@@ -208,7 +208,7 @@ export class Generation {
     if (this.#isOver) return notLeader();
     const write = { kind: "coordinatorWrite", term: this.term, commands, ...(commit && { commit }) } as const;
     const response = await new Promise<ClientResponse>((resolve) =>
-      this.replica.writeForBatch(
+      this.replica.writeCrossGroup(
         write,
         { reply: (_id, result) => resolve(result) },
         0,

@@ -6,7 +6,7 @@ import { KeptPages } from "../data/tree/kept-pages.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { notLeader } from "../replica/write/write-queue.ts";
-import { Batch, type BatchContext } from "./batch.ts";
+import { type BatchContext, CoordinatorBatch } from "./batch.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { FetchedKeys } from "./fetched-keys.ts";
 import { Fetcher } from "./fetcher.ts";
@@ -90,7 +90,7 @@ export class UnlockedReads {
     // A changed or locked group counts as silent, but needs no longer timeout for that.
     pending.delays = 0;
     const view = new UnlockedView();
-    const batch = new Batch(this.#context, view, [pending]);
+    const batch = new CoordinatorBatch(this.#context, view, [pending]);
     batch.runs.isProvisional = true;
     await batch.prepare();
     if (batch.runs.list.length === 0 || this.#isStopped) return false;

@@ -4,7 +4,7 @@ import {
   HASHED,
   hashedKey,
   hashOf,
-  type ScanStep,
+  type ScanRange,
   scanHashed,
   scanUnsorted,
   WHOLE_SCAN_STRING_BYTES_MAX,
@@ -100,7 +100,7 @@ export class FieldMap {
   }
 
   /** A compact map of short strings is scanned in one step, and in its order. */
-  scan(cursor: number, count: number): ScanStep {
+  scan(cursor: number, count: number): ScanRange {
     const { size } = this;
     if (!this.isCompact) return scanHashed(this.collection.tree, size, cursor, count);
     for (const item = this.range(); item.next(); ) {

@@ -17,7 +17,7 @@ import { hasExpired } from "./deadlines.ts";
 import { DataError } from "./errors.ts";
 import { DEADLINE_BYTES, encodeFieldExpiry, fieldExpiryIn } from "./field-expiry.ts";
 import { COMPACT_FIELDS_MAX, FieldMap } from "./field-map.ts";
-import { HASHED, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
+import { HASHED, hashedKey, type ScanRange, scanHashed } from "./hashed-keys.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Cursor } from "./tree/cursor.ts";
 import { NO_BYTES } from "./tree/page.ts";
@@ -229,7 +229,7 @@ export class Hash {
     };
   }
 
-  scan(cursor: number, count: number): ScanStep {
+  scan(cursor: number, count: number): ScanRange {
     if (this.#expiring === 0) return this.#map.scan(cursor, count);
     const stored = this.#stored;
     const isSmall = stored <= COMPACT_FIELDS_MAX && this.collection.bytes <= WHOLE_SCAN_BYTES_MAX;

@@ -26,14 +26,14 @@ export function hashedKey(member: Uint8Array): Uint8Array {
 }
 
 /** The ranks that one step of a scan covers, and the next cursor; 0 ends the scan. */
-export interface ScanStep {
+export interface ScanRange {
   /** Each from `from` up to `to`, which is excluded. */
   readonly ranges: readonly { readonly from: number; readonly to: number }[];
   readonly cursor: number;
 }
 
 /** Covers `count` of the first `size` items, or more if equal hashes follow. */
-export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanStep {
+export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanRange {
   const from = rankOfHash(tree, cursor);
   if (from + count >= size) return { ranges: [{ from, to: size }], cursor: 0 };
   const next = readUint(tree.keyAt(from + count - 1), 0, HASH_BYTES) + 1;
@@ -42,7 +42,7 @@ export function scanHashed(tree: Tree, size: number, cursor: number, count: numb
 }
 
 /** Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes`: the hash of each rank. */
-export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanStep {
+export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanRange {
   const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);
   const end = (left[count - 1] ?? HASH_END) + 1;
   return {

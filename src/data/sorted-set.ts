@@ -11,7 +11,7 @@ import { Collection } from "./collection.ts";
 import {
   HASH_BYTES,
   hashedKey,
-  type ScanStep,
+  type ScanRange,
   scanHashed,
   WHOLE_SCAN_STRING_BYTES_MAX,
 } from "./hashed-keys.ts";
@@ -34,7 +34,7 @@ const ORDERED = 0x80;
 const MEMBER_OFFSET = 9;
 /** Redis scans a sorted set up to this size in one step and in order, and programs have come to rely on that. */
 const ORDERED_SCAN_MEMBERS_MAX = 128;
-const REMOVAL_BATCH = 32;
+const REMOVED_AT_A_TIME = 32;
 const scratch = new DataView(new ArrayBuffer(8));
 
 /** See `Collection.open`. */
@@ -94,8 +94,8 @@ export class SortedSet {
   *removeRange({ from, to }: RankRange): Generator<void, void> {
     const { tree } = this.collection;
     const isAll = to - from === this.size;
-    for (let left = to - from; left > 0; left -= REMOVAL_BATCH) {
-      const count = Math.min(left, REMOVAL_BATCH);
+    for (let left = to - from; left > 0; left -= REMOVED_AT_A_TIME) {
+      const count = Math.min(left, REMOVED_AT_A_TIME);
       if (isAll) tree.removeRange(0, 2 * count);
       else {
         const removed = [...this.entries(from, from + count)];
@@ -144,7 +144,7 @@ export class SortedSet {
   }
 
   /** Returns ranks of the tree, for `range`. */
-  scan(cursor: number, count: number): ScanStep {
+  scan(cursor: number, count: number): ScanRange {
     const { size } = this;
     return size <= ORDERED_SCAN_MEMBERS_MAX &&
       this.entries().every(({ member }) => member.length <= WHOLE_SCAN_STRING_BYTES_MAX)

@@ -40,9 +40,9 @@ export const UNMETERED: Work = { charge() {}, hold() {}, addedItem() {} };
 
 /** What a small object takes in a heap or an array, besides its content. */
 export const HELD_ITEM_BYTES = 64;
-/** The clock is read after this many charged bytes. Each step also counts as `STEP_BYTES`. */
+/** The clock is read after this many charged bytes. Each step also counts as `OPERATION_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
-const STEP_BYTES = 1024;
+const OPERATION_BYTES = 1024;
 /** Each new item raises the limit of a command by this much, up to this share of it. So a bulk load that takes about a second completes. */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
@@ -147,7 +147,7 @@ export class WorkMeter implements Work {
   }
 
   charge(bytes = 0): void {
-    this.#bytes += STEP_BYTES + bytes;
+    this.#bytes += OPERATION_BYTES + bytes;
     if (this.#bytes >= BYTES_PER_CHECK) this.check();
   }
 

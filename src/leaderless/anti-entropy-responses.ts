@@ -1,11 +1,11 @@
 import { INDEX_ZERO, type NodeId } from "../../protocol/ids.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
 /** Responds to another replica's request for the hashes or keys of a shard. Reading the shard can take many turns. */
 export async function respondToAntiEntropy(
-  { observe, send, setsOf, store }: QuorumContext,
+  { observe, send, setsOf, store }: LeaderlessContext,
   survey: ShardSurvey,
   from: NodeId,
   message: Extract<ReplicaMessage, { readonly kind: "below" | "hashes" }>,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { QuorumSettings, QuorumWrite } from "../../protocol/messages.ts";
-import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, LWW, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { GET, increment, put, putExpiring, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
@@ -18,8 +18,8 @@ const FALSE = { kind: "boolean", value: false } as const;
 const NO_CONTEXT: QuorumWrite = { level: undefined, context: undefined };
 const INT64_MAX = 2n ** 63n - 1n;
 
-function clusterOf(conflicts: QuorumSettings["conflicts"]): QuorumCluster {
-  return new QuorumCluster(seededRandom(SEED), 2, { ...LWW, conflicts });
+function clusterOf(conflicts: QuorumSettings["conflicts"]): LeaderlessCluster {
+  return new LeaderlessCluster(seededRandom(SEED), 2, { ...LWW, conflicts });
 }
 
 describe("siblings", () => {

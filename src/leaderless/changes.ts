@@ -9,7 +9,7 @@ import { deleteCounter, increment, NO_COUNTER, totalOf } from "./core/counter.ts
 import {
   type CounterRecord,
   expiryOf,
-  type QuorumRecord,
+  type LeaderlessRecord,
   type RegisterRecord,
   type Sibling,
   type SiblingsRecord,
@@ -27,7 +27,7 @@ export type KeyWrite = Exclude<
 
 export interface Change {
   readonly kind: "change";
-  readonly record: QuorumRecord;
+  readonly record: LeaderlessRecord;
   readonly response: ClientResponse;
 }
 
@@ -52,7 +52,7 @@ const SUM_ACTOR_STEP = 2 ** 32;
 export function changeOf(
   write: KeyWrite,
   conflicts: QuorumSettings["conflicts"],
-  before: QuorumRecord | undefined,
+  before: LeaderlessRecord | undefined,
   at: ChangeAt,
 ): Change | ClientResponse {
   switch (conflicts) {
@@ -224,7 +224,7 @@ function changeCounter(
   );
 }
 
-function change(record: QuorumRecord, response: ClientResponse): Change {
+function change(record: LeaderlessRecord, response: ClientResponse): Change {
   return { kind: "change", record, response };
 }
 

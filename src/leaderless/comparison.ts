@@ -4,8 +4,8 @@ import { nameOfBytes } from "../lib/bytes.ts";
 import { childrenOf } from "./core/hash-tree.ts";
 import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { Stamp } from "./core/version.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { NoAnswer, type Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import type { KeyHash, Place } from "./replica-messages.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
@@ -24,11 +24,11 @@ export interface RepairRun {
 }
 
 export class Comparison {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #survey: ShardSurvey;
   readonly #questions: Questions;
 
-  constructor(context: QuorumContext, survey: ShardSurvey, questions: Questions) {
+  constructor(context: LeaderlessContext, survey: ShardSurvey, questions: Questions) {
     this.#context = context;
     this.#survey = survey;
     this.#questions = questions;

@@ -16,8 +16,8 @@ import type { Actor } from "./core/version.ts";
 import { NO_FEED, REPLICAS_UNKNOWN, unreachable } from "./errors.ts";
 import { explainKey } from "./key-versions.ts";
 import { KeyWriter } from "./key-writer.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import { ReadCoordinator, type ReadObserver } from "./read-coordinator.ts";
 import { type KeyRead, responseToRead } from "./read-results.ts";
 import type { Acknowledgement } from "./record-store.ts";
@@ -30,7 +30,7 @@ import { WriteCoordinator } from "./write-coordinator.ts";
 export type KeyspaceRequest = WriteRequest | Exclude<ReadRequest, { kind: "readKeys" }>;
 
 export interface CoordinatorDependencies {
-  readonly context: QuorumContext;
+  readonly context: LeaderlessContext;
   readonly actor: Actor;
   readonly engine: Engine;
   readonly questions: Questions;
@@ -40,9 +40,9 @@ export interface CoordinatorDependencies {
 type ReplicaResponse = Extract<ReplicaMessage, { readonly kind: "written" | "record" | "page" | "refused" }>;
 
 /** Executes clients' requests on leaderless keyspaces: sends them to the replicas, and collects the responses. */
-export class Coordinator {
+export class LeaderlessCoordinator {
   readonly #deps: CoordinatorDependencies;
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #writes: WriteCoordinator;
   readonly #reads: ReadCoordinator;
   readonly #writer: KeyWriter;

@@ -9,7 +9,7 @@ import type { Timer } from "../env/env.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { Engine } from "../storage/engine.ts";
 import { ALL_HINTS, hintKey, hintPrefix, readHint } from "./keys.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place } from "./replica-messages.ts";
 
 /** How many records a node may have on the way by hints. */
@@ -29,7 +29,7 @@ interface Delivery {
 }
 
 export class Hints {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #engine: Engine;
   readonly #takeId: () => number;
   /** The nodes that have hints, or may have some. */
@@ -39,7 +39,7 @@ export class Hints {
   readonly #ids = new Map<string, number>();
   #timer: Timer | undefined;
 
-  constructor(context: QuorumContext, engine: Engine, takeId: () => number) {
+  constructor(context: LeaderlessContext, engine: Engine, takeId: () => number) {
     this.#context = context;
     this.#engine = engine;
     this.#takeId = takeId;

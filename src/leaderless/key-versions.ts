@@ -7,8 +7,8 @@ import { decodeRecord, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { msOf } from "./core/version.ts";
 import { recordKey } from "./keys.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import { liveValueOf } from "./read-results.ts";
 import type { Place } from "./replica-messages.ts";
 
@@ -19,7 +19,7 @@ type Version = NonNullable<KeyExplanation["versions"]>[number];
 
 /** Asks all replicas, and answers when each has answered or has had its time. */
 export async function explainKey(
-  { clock, self, store }: QuorumContext,
+  { clock, self, store }: LeaderlessContext,
   engine: Pick<Engine, "trace">,
   questions: Questions,
   place: Place,

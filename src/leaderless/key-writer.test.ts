@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, QuorumSettings, WriteRequest } from "../../protocol/messages.ts";
-import { LWW, QuorumCluster } from "../../test/support/leaderless/quorum-cluster.ts";
+import { LeaderlessCluster, LWW } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { expire, GET, increment, put, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -13,11 +13,11 @@ const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
 const SEED = testSeed("leaderless write order");
 const TRUE = { kind: "boolean", value: true } as const;
 
-function clusterOf(settings: Partial<QuorumSettings> = {}): QuorumCluster {
-  return new QuorumCluster(seededRandom(SEED), 3, { ...LWW, ...settings });
+function clusterOf(settings: Partial<QuorumSettings> = {}): LeaderlessCluster {
+  return new LeaderlessCluster(seededRandom(SEED), 3, { ...LWW, ...settings });
 }
 
-async function read(cluster: QuorumCluster): Promise<string | undefined> {
+async function read(cluster: LeaderlessCluster): Promise<string | undefined> {
   const response = withoutSiblings(await cluster.answer(n3, GET));
   if (response.kind !== "value") throw new Error(JSON.stringify(response));
   return response.value && fromUtf8(response.value);
@@ -27,7 +27,7 @@ async function read(cluster: QuorumCluster): Promise<string | undefined> {
 async function missedByN3(
   settings: Partial<QuorumSettings>,
   ...writes: readonly WriteRequest[]
-): Promise<QuorumCluster> {
+): Promise<LeaderlessCluster> {
   const cluster = clusterOf(settings);
   await cluster.pass(200);
   cluster.members.get(n1)!.skewMs = 4_000;

@@ -14,7 +14,7 @@ import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
 import { failureOf, partlyWritten, REPLICAS_UNKNOWN, STAMP_ERRORS, unreachable } from "./errors.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
 import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
 import type { WriteCoordinator } from "./write-coordinator.ts";
@@ -33,12 +33,12 @@ interface ClientWrite extends QueuedWrite {
 const SHORT_READ_WAIT_MS = 400;
 
 export class KeyWriter {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #actor: Actor;
   readonly #writes: WriteCoordinator;
   readonly #rounds: ReadRounds<ClientWrite>;
 
-  constructor(context: QuorumContext, actor: Actor, reads: ReadCoordinator, writes: WriteCoordinator) {
+  constructor(context: LeaderlessContext, actor: Actor, reads: ReadCoordinator, writes: WriteCoordinator) {
     this.#context = context;
     this.#actor = actor;
     this.#writes = writes;

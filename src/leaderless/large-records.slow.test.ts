@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, LWW, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { GET, put, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -14,8 +14,8 @@ const n2 = nodeId("n2");
 const MIB = 1024 * 1024;
 const ONE = { level: "one", context: undefined } as const;
 
-function newCluster(): QuorumCluster {
-  return new QuorumCluster(seededRandom(SEED), 3, { ...LWW, conflicts: "siblings" });
+function newCluster(): LeaderlessCluster {
+  return new LeaderlessCluster(seededRandom(SEED), 3, { ...LWW, conflicts: "siblings" });
 }
 
 test("a scan continues after a page that ends with a key of the greatest length", async () => {
@@ -75,7 +75,7 @@ test("oversized siblings that two nodes wrote in turns can all be read and delet
 });
 
 test("many reads of a large value that their coordinator lacks transfer it only a few times", async () => {
-  const cluster = new QuorumCluster(seededRandom(SEED));
+  const cluster = new LeaderlessCluster(seededRandom(SEED));
   const valueBytes = 8 * 1024 * 1024;
   await cluster.pass(200);
   cluster.paused.add(n1);
@@ -93,7 +93,7 @@ test("many reads of a large value that their coordinator lacks transfer it only 
 
 /** A cluster in which `lacking` has missed large values, and gets no hints for them. */
 async function clusterWithout(lacking: NodeId, count: number, valueBytes = MIB) {
-  const cluster = new QuorumCluster(seededRandom(SEED));
+  const cluster = new LeaderlessCluster(seededRandom(SEED));
   const writer = cluster.nodes.find((node) => node !== lacking)!;
   const keys = Array.from({ length: count }, (_, at) => utf8(`large ${at}`));
   spyOn(cluster.members.get(writer)!.host.hints, "add").mockImplementation(() => {});
@@ -140,7 +140,7 @@ test.each([
 });
 
 test("the time that a read waits for room counts toward its timeout", async () => {
-  const cluster = new QuorumCluster(seededRandom(SEED));
+  const cluster = new LeaderlessCluster(seededRandom(SEED));
   await cluster.answer(n1, put("v".repeat(VALUE_BYTES_MAX)));
   await cluster.pass(200);
   cluster.lossPercent = 100;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
-import { KEYSPACE, LWW, QuorumCluster } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, LWW } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
@@ -21,22 +21,26 @@ const put = (key: string, value: string): WriteRequest => ({
   condition: "always",
 });
 
-async function started(conflicts: "lww" | "siblings" | "counter" = "lww"): Promise<QuorumCluster> {
+async function started(conflicts: "lww" | "siblings" | "counter" = "lww"): Promise<LeaderlessCluster> {
   const random = seededRandom(testSeed("late writes"));
-  const cluster = new QuorumCluster(random, 3, { ...LWW, conflicts });
+  const cluster = new LeaderlessCluster(random, 3, { ...LWW, conflicts });
   await cluster.pass(10);
   return cluster;
 }
 
 /** The request as a client sends it now. */
-function attempt<Request extends WriteRequest>(cluster: QuorumCluster, request: Request, clock = 0): Request {
+function attempt<Request extends WriteRequest>(
+  cluster: LeaderlessCluster,
+  request: Request,
+  clock = 0,
+): Request {
   const sent = { ...request };
   setClock(sent, clock);
   setLimit(sent, limitAt(cluster.clock.wallMs(), clock));
   return sent;
 }
 
-async function read(cluster: QuorumCluster, key: string): Promise<string | undefined> {
+async function read(cluster: LeaderlessCluster, key: string): Promise<string | undefined> {
   const get = { kind: "get", key: utf8(key), consistency: "all", keyspace: KEYSPACE } as const;
   const answer = await cluster.answer(n3, get);
   if (answer.kind !== "value") throw new Error(answer.kind);

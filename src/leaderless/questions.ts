@@ -1,6 +1,6 @@
 /** Messages to other replicas whose answers are awaited, for work that is not on the way of a client's request. */
 import type { NodeId } from "../../protocol/ids.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 
 /** A message without its id. */
@@ -20,7 +20,7 @@ export function ignoreNoAnswer(error: unknown): undefined {
 }
 
 export class Questions {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #timeoutMs: number;
   readonly #takeId: () => number;
   readonly #waiting = new Map<
@@ -28,7 +28,7 @@ export class Questions {
     { readonly node: NodeId; readonly resolve: (answer?: ReplicaMessage) => void }
   >();
 
-  constructor(context: QuorumContext, timeoutMs: number, takeId: () => number) {
+  constructor(context: LeaderlessContext, timeoutMs: number, takeId: () => number) {
     this.#context = context;
     this.#timeoutMs = timeoutMs;
     this.#takeId = takeId;

@@ -10,7 +10,7 @@ import type { QuorumLevel } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place } from "./replica-messages.ts";
 import { LARGE_RECORD_BYTES } from "./replica-reads.ts";
 import {
@@ -65,7 +65,7 @@ type WaitingRead = Pick<PendingRead, "place" | "sets" | "level" | "startedMs"> &
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
 export class ReadCoordinator {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #writes: WriteCoordinator;
   /** By id. */
   readonly #pending = new Map<number, PendingRead>();
@@ -73,7 +73,7 @@ export class ReadCoordinator {
   #waiting: WaitingRead[] = [];
   #heldBytes = 0;
 
-  constructor(context: QuorumContext, writes: WriteCoordinator, takeId: () => number) {
+  constructor(context: LeaderlessContext, writes: WriteCoordinator, takeId: () => number) {
     this.#context = context;
     this.#writes = writes;
     this.#takeId = takeId;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
-import { KEYSPACE, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { GET, put, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
@@ -15,7 +15,7 @@ test.each([
   ["a value", put("new", ONE), utf8("new")],
   ["a deletion", remove(ONE), undefined],
 ])("after a scan at quorum has seen %s, later reads see it too", async (_, write, value) => {
-  const cluster = new QuorumCluster(seededRandom(testSeed("leaderless scans")));
+  const cluster = new LeaderlessCluster(seededRandom(testSeed("leaderless scans")));
   await cluster.answer(n1, put("old"));
   await cluster.pass(200);
   cluster.lossPercent = 100;
@@ -29,7 +29,7 @@ test.each([
 });
 
 test("a read at quorum responds only when a majority has its result", async () => {
-  const cluster = new QuorumCluster(seededRandom(testSeed("leaderless reads")));
+  const cluster = new LeaderlessCluster(seededRandom(testSeed("leaderless reads")));
   await cluster.pass(200);
   cluster.lossPercent = 100;
   await cluster.answer(n1, put("new", ONE));

@@ -5,7 +5,7 @@ import type { ClientResponse, Exists, Get, QuorumSettings, Ttl } from "../../pro
 import { hasExpired } from "../data/deadlines.ts";
 import { equalBytes, utf8 } from "../lib/bytes.ts";
 import { totalOf } from "./core/counter.ts";
-import { expiryOf, type QuorumRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
+import { expiryOf, type LeaderlessRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
 import { encodeVector } from "./core/record-format.ts";
 import { NO_SIBLINGS } from "./core/siblings.ts";
 import type { Stamp } from "./core/version.ts";
@@ -27,7 +27,7 @@ export interface LiveValue {
 export function responseToRead(
   request: KeyRead,
   conflicts: QuorumSettings["conflicts"],
-  record: QuorumRecord | undefined,
+  record: LeaderlessRecord | undefined,
   nowMs: number,
 ): ClientResponse {
   if (request.kind === "get" && conflicts === "siblings") {
@@ -46,7 +46,7 @@ export function responseToRead(
 }
 
 /** The value of a key, or the newest of its siblings. */
-export function liveValueOf(record: QuorumRecord | undefined, nowMs: number): LiveValue | undefined {
+export function liveValueOf(record: LeaderlessRecord | undefined, nowMs: number): LiveValue | undefined {
   switch (record?.kind) {
     case undefined:
       return undefined;

@@ -6,7 +6,7 @@
  */
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
 import type { Place } from "./replica-messages.ts";
 
@@ -27,7 +27,7 @@ interface Queue<Write> {
 }
 
 export class ReadRounds<Write extends QueuedWrite> {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #reads: ReadCoordinator;
   readonly #proceed: (write: Write, hasReadFailed: boolean) => void;
   readonly #queues = new Map<string, Queue<Write>>();
@@ -35,7 +35,7 @@ export class ReadRounds<Write extends QueuedWrite> {
   readonly #ready: Queue<Write>[] = [];
 
   constructor(
-    context: QuorumContext,
+    context: LeaderlessContext,
     reads: ReadCoordinator,
     proceed: (write: Write, hasReadFailed: boolean) => void,
   ) {

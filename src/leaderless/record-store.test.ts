@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { KEYSPACE, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";

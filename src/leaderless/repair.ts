@@ -14,8 +14,8 @@
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { Comparison, type RepairRun } from "./comparison.ts";
 import { NO_STAMP, type Stamp, stampAt } from "./core/version.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import type { Roots } from "./roots.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
@@ -38,7 +38,7 @@ const RETRY_MS = 300;
 const COMPARISONS_PER_INTERVAL = 10;
 
 export class Repair {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #survey: ShardSurvey;
   readonly #settings: RepairSettings;
   readonly #comparison: Comparison;
@@ -63,7 +63,7 @@ export class Repair {
   readonly #urgent = new Set<ShardId>();
 
   constructor(
-    context: QuorumContext,
+    context: LeaderlessContext,
     survey: ShardSurvey,
     settings: RepairSettings,
     questions: Questions,
@@ -77,7 +77,7 @@ export class Repair {
   }
 
   /** Compares the replicas when that is due, and repairs those that differ. `led`: the shards that this node leads. Call it several times a second. */
-  turn(led: () => Iterable<ShardId>): void {
+  tick(led: () => Iterable<ShardId>): void {
     const nowMs = this.#context.clock.nowMs();
     if (nowMs < this.#lookedMs + RETRY_MS) return;
     this.#lookedMs = nowMs;

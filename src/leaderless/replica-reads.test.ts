@@ -1,15 +1,15 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId } from "../../protocol/ids.ts";
-import { KEYSPACE, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { put } from "../../test/support/leaderless/requests.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { LARGE_RECORD_BYTES, ReplicaReads } from "./replica-reads.ts";
 
 test("many waiting reads of one large record do not hold up the read of another", async () => {
   const node = nodeId("n1");
-  const cluster = new QuorumCluster(seededRandom(1));
+  const cluster = new LeaderlessCluster(seededRandom(1));
   await cluster.answer(node, put("v".repeat(LARGE_RECORD_BYTES), { level: "all", context: undefined }));
   const record = Buffer.from(Object.values(cluster.recordsOf(node))[0]!, "hex");
   const answered: number[] = [];
@@ -18,7 +18,7 @@ test("many waiting reads of one large record do not hold up the read of another"
     clock: cluster.clock,
     store: { durable: () => record },
     send: (_to: unknown, { id }: { id: number }) => answered.push(id),
-  } as unknown as QuorumContext;
+  } as unknown as LeaderlessContext;
   const reads = new ReplicaReads({
     context,
     accepts: () => true,

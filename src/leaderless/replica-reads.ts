@@ -7,13 +7,13 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import { hashOfRecord } from "./core/record-format.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 
 type Read = Extract<ReplicaMessage, { readonly kind: "read" }>;
 
 export interface ReplicaReadsDependencies {
-  readonly context: QuorumContext;
+  readonly context: LeaderlessContext;
   /** Whether this node may answer now. If not, the function has sent the refusal. */
   readonly accepts: (from: NodeId, read: Read) => boolean;
   /** Bytes that wait to be sent to the node. */

@@ -1,7 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
-import { KEYSPACE, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
@@ -12,7 +12,7 @@ import { decodeReplicaMessages, encodeReplicaMessage } from "./replica-messages.
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 
 test("a replica reports a later write, because coordinators of version 0.2.0 do not read first", async () => {
-  const cluster = new QuorumCluster(seededRandom(testSeed("replica")), 2);
+  const cluster = new LeaderlessCluster(seededRandom(testSeed("replica")), 2);
   const received = spyOn(cluster.members.get(n1)!.host, "received");
   const target = { shard: SHARD, version: cluster.sets.version, keyspace: KEYSPACE, key: utf8("k") };
   const frame = new ByteWriter();

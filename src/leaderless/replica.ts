@@ -11,16 +11,16 @@ import {
 } from "./core/record-format.ts";
 import { NO_STAMP, type Stamp } from "./core/version.ts";
 import { placeOfRecord } from "./keys.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { KeyRecord, ReplicaMessage } from "./replica-messages.ts";
 
 type Message<Kind extends ReplicaMessage["kind"]> = Extract<ReplicaMessage, { readonly kind: Kind }>;
 
-export class Replica {
-  readonly #context: QuorumContext;
+export class LeaderlessReplica {
+  readonly #context: LeaderlessContext;
 
-  constructor(context: QuorumContext) {
+  constructor(context: LeaderlessContext) {
     this.#context = context;
   }
 

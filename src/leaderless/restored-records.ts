@@ -5,14 +5,14 @@ import type { ClientResponse, QuorumSettings, RestoreData } from "../../protocol
 import { decodeRecord, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { failureOf } from "./errors.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { WriteCoordinator, WriteFailure } from "./write-coordinator.ts";
 
 const RECORD_KINDS = { lww: "register", siblings: "siblings", counter: "counter" } as const;
 
 /** Merges the records of a backup into all replicas of their shard. They keep their timestamps, so a repetition changes nothing. */
 export function restoreRecords(
-  { context, writes }: { readonly context: QuorumContext; readonly writes: WriteCoordinator },
+  { context, writes }: { readonly context: LeaderlessContext; readonly writes: WriteCoordinator },
   request: RestoreData,
   sets: ReplicaSets,
   { conflicts }: QuorumSettings,

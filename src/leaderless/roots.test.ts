@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { logIndex, nodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { ReplicaSets } from "./core/replica-sets.ts";
 import type { Stamp } from "./core/version.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 import { Roots } from "./roots.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
@@ -42,7 +42,7 @@ function setUp() {
   };
   const survey = { repaired: (shard: ShardId) => void repaired.push(shard) };
   const roots = new Roots(
-    context as unknown as QuorumContext,
+    context as unknown as LeaderlessContext,
     survey as unknown as ShardSurvey,
     questions as unknown as Questions,
   );

@@ -7,8 +7,8 @@
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { NO_STAMP, stampAt } from "./core/version.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import type { ReplicaMessage, ShardRoot } from "./replica-messages.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
@@ -16,11 +16,11 @@ import type { ShardSurvey } from "./shard-survey.ts";
 const SHARDS_PER_QUESTION = 512;
 
 export class Roots {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #survey: ShardSurvey;
   readonly #questions: Questions;
 
-  constructor(context: QuorumContext, survey: ShardSurvey, questions: Questions) {
+  constructor(context: LeaderlessContext, survey: ShardSurvey, questions: Questions) {
     this.#context = context;
     this.#survey = survey;
     this.#questions = questions;

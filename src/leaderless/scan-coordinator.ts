@@ -12,7 +12,7 @@ import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { decodeRecord, hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { liveValueOf } from "./read-results.ts";
 import { readPage } from "./replica.ts";
 import type { KeyRecord } from "./replica-messages.ts";
@@ -65,12 +65,12 @@ const NOTHING = new Uint8Array(0);
 const NEXT_PAGE_ENTRIES = 1000;
 
 export class ScanCoordinator {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   readonly #writes: WriteCoordinator;
   readonly #pending = new Map<number, PendingScan>();
   readonly #takeId: () => number;
 
-  constructor(context: QuorumContext, writes: WriteCoordinator, takeId: () => number) {
+  constructor(context: LeaderlessContext, writes: WriteCoordinator, takeId: () => number) {
     this.#context = context;
     this.#writes = writes;
     this.#takeId = takeId;

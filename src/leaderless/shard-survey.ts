@@ -1,4 +1,4 @@
-/** What a repair asks a node about its own records of a shard. Works in short steps, since a shard may have millions of records. */
+/** What a repair asks a node about its own records of a shard. Works in short slices, since a shard may have millions of records. */
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
@@ -19,10 +19,10 @@ import type { RecordStore } from "./record-store.ts";
 import type { KeyHash } from "./replica-messages.ts";
 import { hashOfKey } from "./shard-trees.ts";
 
-/** How many records a step looks at, unless it has to wait for the disk. */
-const STEP_RECORDS = 1000;
+/** How many records a slice looks at, unless it has to wait for the disk. */
+const SLICE_RECORDS = 1000;
 /** How many shards, if each of them needs a search. */
-const STEP_SHARDS = 100;
+const SLICE_SHARDS = 100;
 const TREE_RETRY_MS = 20;
 
 /** How far a shard was repaired, and how far deletions were forgotten. */
@@ -71,7 +71,7 @@ export class ShardSurvey {
         const { key, keyspace } = placeOfRecord(records.key);
         keys.push({ keyspace, key, hash: hashOfRecord(records.value) });
       }
-      if (read % STEP_RECORDS === 0 || records.shouldYield) await this.#pause(0);
+      if (read % SLICE_RECORDS === 0 || records.shouldYield) await this.#pause(0);
     }
     return keys;
   }
@@ -109,7 +109,7 @@ export class ShardSurvey {
       const { shard } = placeOfDead(dead.key);
       if (stampOfDead(dead.key) < stampOf(shard)) found.add(shard);
       dead.seek(endOfDead(shard));
-      if (read % STEP_SHARDS === 0 || dead.shouldYield) await this.#pause(0);
+      if (read % SLICE_SHARDS === 0 || dead.shouldYield) await this.#pause(0);
     }
     return found;
   }
@@ -129,7 +129,7 @@ export class ShardSurvey {
       // The key may have been written again since; then only the old entry goes.
       if (deadFrom !== undefined && deadFrom < stamp) this.#store.forget(place, record!, entry);
       else this.#store.batch.delete(entry);
-      if (read % STEP_RECORDS === 0 || dead.shouldYield) await this.#pause(0);
+      if (read % SLICE_RECORDS === 0 || dead.shouldYield) await this.#pause(0);
     }
     this.#mark(shard, { through: stamp > marks.through ? stamp : marks.through, forgotten: stamp });
   }

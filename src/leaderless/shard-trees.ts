@@ -1,5 +1,5 @@
 /**
- * The hash trees of this node's shards (`core/hash-tree.ts`). A tree is built when a repair first asks for it, by reading the shard in short steps. Changes that
+ * The hash trees of this node's shards (`core/hash-tree.ts`). A tree is built when a repair first asks for it, by reading the shard in short slices. Changes that
  * happen meanwhile are entered at once: since a tree is an exclusive or, it does not matter that the reading comes later.
  *
  * A tree is as deep as the number of its records needs, so that a thousand small shards take little memory. One that has become too small is built anew.
@@ -17,7 +17,7 @@ const DEPTH_MIN = 2;
 /** With more records below each node of the last level, a tree gets another one. */
 const RECORDS_PER_NODE = 16;
 /** How many records are read in one turn of the event loop: about a millisecond's work. */
-const RECORDS_PER_STEP = 1000;
+const RECORDS_PER_SLICE = 1000;
 
 interface ShardTree {
   readonly tree: HashTree;
@@ -88,7 +88,7 @@ export class ShardTrees {
   }
 
   #readOn(shard: ShardId, building: ShardTree, records: EngineIterator): void {
-    for (let read = 0; read < RECORDS_PER_STEP; read++) {
+    for (let read = 0; read < RECORDS_PER_SLICE; read++) {
       if (this.#trees.get(shard) !== building) {
         records.close();
         return;

@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION } from "../../protocol/messages.ts";
-import { KEYSPACE, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
@@ -53,7 +53,7 @@ test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
 
 test("a step sends one hint after a slow read, and later steps send the others", async () => {
   const [n1, n3] = [nodeId("n1"), nodeId("n3")];
-  const cluster = new QuorumCluster(seededRandom(1));
+  const cluster = new LeaderlessCluster(seededRandom(1));
   const engine = new SlowEngine();
   cluster.stop(n1);
   cluster.start(n1, engine);

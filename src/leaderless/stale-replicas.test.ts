@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { logIndex, type NodeId, nodeId } from "../../protocol/ids.ts";
-import { LWW, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { LeaderlessCluster, LWW, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { put, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
@@ -10,8 +10,12 @@ import { deletionsKey } from "./keys.ts";
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
 const SEED = testSeed("stale replicas");
 
-function newCluster(): QuorumCluster {
-  return new QuorumCluster(seededRandom(SEED), 3, LWW, { intervalMs: 1_000, graceMs: 2_000, timeoutMs: 500 });
+function newCluster(): LeaderlessCluster {
+  return new LeaderlessCluster(seededRandom(SEED), 3, LWW, {
+    intervalMs: 1_000,
+    graceMs: 2_000,
+    timeoutMs: 500,
+  });
 }
 
 function setsWith(learners: readonly NodeId[], version: number): ReplicaSets {

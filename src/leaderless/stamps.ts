@@ -44,7 +44,7 @@ export class Stamps {
     this.endTurn();
   }
 
-  /** See `QuorumContext.nextStamp`. */
+  /** See `LeaderlessContext.nextStamp`. */
   next(latest: Stamp, limit: Stamp | undefined): Stamp | "noTime" | "tooLate" {
     const { clock, isTimeSettled } = this.#deps;
     if (!isTimeSettled()) return "noTime";

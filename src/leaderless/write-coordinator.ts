@@ -12,7 +12,7 @@ import type { QuorumLevel } from "../../protocol/messages.ts";
 import { isRegister, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { NO_STAMP } from "./core/version.ts";
-import type { QuorumContext } from "./quorum-context.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place, RefusalReason } from "./replica-messages.ts";
 
 /** Why a record is not on enough replicas. It may be on some, and reach the others later. */
@@ -84,12 +84,12 @@ export function longerPatienceMs(patienceMs: number): number {
 }
 
 export class WriteCoordinator {
-  readonly #context: QuorumContext;
+  readonly #context: LeaderlessContext;
   /** By id, in the order in which they began. */
   readonly #pending = new Map<number, PendingWrite>();
   readonly #takeId: () => number;
 
-  constructor(context: QuorumContext, takeId: () => number) {
+  constructor(context: LeaderlessContext, takeId: () => number) {
     this.#context = context;
     this.#takeId = takeId;
   }

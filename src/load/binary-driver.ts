@@ -65,7 +65,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #leaders = new Int16Array(0);
   /** Set while all shards have the same leader, which saves hashing each key. */
   #onlyLeader: number | undefined;
-  #turn = 0;
+  #nextNode = 0;
   #closed = false;
   #needsForwarding = false;
   /** Connections that `open` still waits for. */
@@ -305,8 +305,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
       if (connection !== undefined) return connection;
     }
     for (let tried = 0; tried < this.#nodes.length; tried++) {
-      this.#turn = (this.#turn + 1) % this.#nodes.length;
-      const connection = this.#connectionTo(this.#turn, client);
+      this.#nextNode = (this.#nextNode + 1) % this.#nodes.length;
+      const connection = this.#connectionTo(this.#nextNode, client);
       if (connection !== undefined) return connection;
     }
     return undefined;

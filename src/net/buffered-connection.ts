@@ -43,8 +43,8 @@ export interface ConnectionProtocol {
   quit(): void;
   /** Handles the next request in the input. `false`: it has not arrived completely, or has to wait. */
   handleNext(): boolean;
-  /** No further request can be handled now: sends what `handleNext` has batched. */
-  sendBatches?(): void;
+  /** No further request can be handled now: sends what `handleNext` has queued. */
+  sendQueued?(): void;
   /** Repeats reads whose values did not fit into the output, as far as they fit now. */
   retryReads(): void;
   /** Answers invalid input, and closes the connection: the beginning of the next request is unknown. */
@@ -331,7 +331,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
       // The protocol could not attribute the exception to a request, so the state of the connection is unknown.
       else this.disconnect(failureResponse(error, this.#env.log).message);
     } finally {
-      if (!this.#hasMore) protocol.sendBatches?.();
+      if (!this.#hasMore) protocol.sendQueued?.();
       this.#isHandling = false;
     }
     if (this.#isDone()) this.finish();

@@ -46,7 +46,7 @@ import { openLsm } from "../storage/lsm.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
 import type { Components } from "./components.ts";
-import { createQuorumService } from "./leaderless.ts";
+import { createLeaderlessService } from "./leaderless.ts";
 import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 import type { Services } from "./services.ts";
 
@@ -159,7 +159,7 @@ export async function buildComponents(
     ageMs: (replica) => leaderAgeMs(replica, env.clock.nowMs(), silentMs),
     authorize: (request) => services.access.authorize(request),
   });
-  const leaderless = createQuorumService({
+  const leaderless = createLeaderlessService({
     env: { ...env, disk },
     clock: services.clock,
     self: id,

@@ -21,7 +21,7 @@ import { Router } from "../routing/router.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
 import { answerActivity } from "./activity.ts";
 import type { Components } from "./components.ts";
-import { createQuorumMode } from "./leaderless.ts";
+import { createLeaderlessMode } from "./leaderless.ts";
 import type { Services } from "./services.ts";
 import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 
@@ -78,7 +78,7 @@ export function buildRouter(
     addressOf: (node) => membership.addressOf(node),
     waitsFor: () => services.waitsFor(),
   });
-  const quorumMode = createQuorumMode({
+  const quorumMode = createLeaderlessMode({
     self: id,
     host,
     service: leaderless,

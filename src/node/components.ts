@@ -14,7 +14,7 @@ import type { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { FileLock } from "../env/env.ts";
-import type { QuorumService } from "../leaderless/quorum-service.ts";
+import type { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import type { LogStore } from "../replica/log/log-store.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { Router } from "../routing/router.ts";
@@ -34,7 +34,7 @@ export interface Components {
   readonly replicas: Replicas;
   readonly discovery: Discovery;
   readonly reconciler: Reconciler;
-  readonly leaderless: QuorumService;
+  readonly leaderless: LeaderlessService;
   readonly restores: Restores;
   readonly router: Router;
   readonly coordinator: Coordinator;

@@ -11,15 +11,15 @@ import type { Clock, Env } from "../env/env.ts";
 import { ReplicaSets } from "../leaderless/core/replica-sets.ts";
 import { actor } from "../leaderless/core/version.ts";
 import { ENGINE_KEY_BYTES_MAX } from "../leaderless/keys.ts";
-import { QuorumHost } from "../leaderless/quorum-host.ts";
-import { QuorumService } from "../leaderless/quorum-service.ts";
+import { LeaderlessHost } from "../leaderless/leaderless-host.ts";
+import { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import type { RepairSettings } from "../leaderless/repair.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { RequestStats } from "../replica/request-stats.ts";
 import { keyspaceMetadataSchema } from "../replica/state/keyspaces.ts";
-import { QuorumMode, type QuorumModeDependencies } from "../routing/quorum-mode.ts";
+import { LeaderlessMode, type LeaderlessModeDependencies } from "../routing/leaderless-mode.ts";
 import { type LsmEnv, openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 
@@ -47,15 +47,15 @@ export interface LeaderlessDependencies {
 /** An actor is the first 48 bits of an incarnation, which is random. */
 const ACTOR_DIGITS = 12;
 
-export function createQuorumService(deps: LeaderlessDependencies): QuorumService {
+export function createLeaderlessService(deps: LeaderlessDependencies): LeaderlessService {
   const { clock, directory, env, host, incarnation, isReachable, network, onFatal, self } = deps;
   const setsOf = replicaSetsOf(host, self);
-  return new QuorumService({
+  return new LeaderlessService({
     hasData: env.fs.exists(directory),
     openEngine: () =>
       openLsm(env, directory, { ...deps.engineOptions, keyBytesMax: ENGINE_KEY_BYTES_MAX, onFatal }),
     createHost: (engine) =>
-      new QuorumHost({
+      new LeaderlessHost({
         self,
         actor: actor(Number.parseInt(incarnation.slice(0, ACTOR_DIGITS), 16) || 1),
         clock,
@@ -83,16 +83,16 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
   });
 }
 
-export function createQuorumMode(
+export function createLeaderlessMode(
   deps: Pick<LeaderlessDependencies, "host" | "isReachable" | "self"> &
-    Pick<QuorumModeDependencies, "restore"> & {
-      readonly service: QuorumService;
+    Pick<LeaderlessModeDependencies, "restore"> & {
+      readonly service: LeaderlessService;
       readonly replicasOf: (shard: ShardId) => readonly NodeId[];
       readonly addressOf: (node: NodeId) => string | undefined;
     },
-): QuorumMode {
+): LeaderlessMode {
   const { host, self, service } = deps;
-  return new QuorumMode({
+  return new LeaderlessMode({
     ...deps,
     host: () => service.host,
     isReplica: (shard) => {

@@ -4,7 +4,7 @@
  * directly, it takes the shortest path over other nodes, as in the assignment problem (Kuhn, "The Hungarian
  * Method", 1955, without costs).
  *
- * Every step reduces an excess or a shortage, or, if no node has room, brings two nodes closer together. So
+ * Every hop reduces an excess or a shortage, or, if no node has room, brings two nodes closer together. So
  * the algorithm ends, and running it on its own result changes nothing.
  */
 import type { Share } from "./shares.ts";
@@ -17,7 +17,7 @@ export interface Assignment {
   move(from: number, to: number, item: number): boolean;
 }
 
-interface Step {
+interface Hop {
   readonly from: number;
   readonly to: number;
   readonly item: number;
@@ -93,7 +93,7 @@ function moveByOthers(
   sources: (node: number) => boolean,
   targets: (node: number) => boolean,
 ): boolean {
-  const reachedBy = new Array<Step | undefined>(nodes).fill(undefined);
+  const reachedBy = new Array<Hop | undefined>(nodes).fill(undefined);
   const seen = new Uint8Array(nodes);
   const queue: number[] = [];
   for (let node = 0; node < nodes; node++) {
@@ -116,14 +116,14 @@ function moveByOthers(
 }
 
 /** Makes the moves of a path, the last one first. Undoes them if one is no longer possible. */
-function walkBack(assignment: Assignment, reachedBy: readonly (Step | undefined)[], target: number): boolean {
-  const done: Step[] = [];
-  for (let step = reachedBy[target]; step !== undefined; step = reachedBy[step.from]) {
-    if (!assignment.move(step.from, step.to, step.item)) {
+function walkBack(assignment: Assignment, reachedBy: readonly (Hop | undefined)[], target: number): boolean {
+  const done: Hop[] = [];
+  for (let hop = reachedBy[target]; hop !== undefined; hop = reachedBy[hop.from]) {
+    if (!assignment.move(hop.from, hop.to, hop.item)) {
       for (const { from, to, item } of done.reverse()) assignment.move(to, from, item);
       return false;
     }
-    done.push(step);
+    done.push(hop);
   }
   return true;
 }

@@ -11,7 +11,7 @@ import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { cappedShares, shareOf } from "./shares.ts";
 
 /** A shard, for choosing its leader. */
-export interface LedShard {
+export interface LedGroup {
   /** The voters, in order of preference. */
   readonly voters: readonly NodeId[];
   /** The current leader, or the assigned one. */
@@ -28,7 +28,7 @@ export interface LeaderCandidate {
 
 /** The node that should lead each shard; `undefined` where no voter may. `widths`: see `RingOptions`. */
 export function preferredLeaders(
-  shards: readonly LedShard[],
+  shards: readonly LedGroup[],
   candidates: readonly LeaderCandidate[],
   widths: readonly number[] = [],
 ): readonly (NodeId | undefined)[] {

@@ -39,7 +39,7 @@ export interface PlanNode extends PlacementNode {
 }
 
 /** The desired and the current replicas of a shard. */
-export interface ShardReplicas {
+export interface GroupReplicas {
   readonly desiredVoters: readonly NodeId[];
   /** The nodes that operators want as learners. */
   readonly desiredLearners: readonly NodeId[];
@@ -52,7 +52,7 @@ export interface ShardReplicas {
   };
 }
 
-export interface PlanShard extends ShardReplicas {
+export interface PlanGroup extends GroupReplicas {
   /** The shards of the group. Default: the one with the number of its position. */
   readonly range?: ShardRange;
   /** The estimated size of a replica. */
@@ -62,7 +62,7 @@ export interface PlanShard extends ShardReplicas {
 export interface PlacementView {
   readonly nodes: readonly PlanNode[];
   /** The groups, in the order of their shards. */
-  readonly shards: readonly PlanShard[];
+  readonly shards: readonly PlanGroup[];
   readonly ring: RingOptions;
 }
 
@@ -115,14 +115,14 @@ export function afterMove(
 export function joiningNodesOf({
   desiredVoters,
   current,
-}: Pick<ShardReplicas, "desiredVoters" | "current">): readonly NodeId[] {
+}: Pick<GroupReplicas, "desiredVoters" | "current">): readonly NodeId[] {
   return desiredVoters.filter((id) => !current.voters.includes(id));
 }
 
 /**
  * Whether the voters of a shard are changing. Learners that operators requested may still be on their way.
  */
-export function isMoving({ desiredVoters, desiredLearners, current }: ShardReplicas): boolean {
+export function isMoving({ desiredVoters, desiredLearners, current }: GroupReplicas): boolean {
   return (
     current.outgoing.length > 0 ||
     current.learners.some((id) => !desiredLearners.includes(id)) ||
@@ -367,7 +367,7 @@ function movesToStop(view: PlacementView, nodes: ReadonlyMap<NodeId, PlanNode>):
 
 /** Whether the current voters can decide on the move, and the voters after it can decide at once. */
 function isSafe(
-  { desiredVoters, current }: PlanShard,
+  { desiredVoters, current }: PlanGroup,
   move: Move,
   nodes: ReadonlyMap<NodeId, PlanNode>,
 ): boolean {

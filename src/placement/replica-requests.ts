@@ -13,7 +13,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { formatRange, shardRange } from "../../protocol/shard-range.ts";
 import { resizedSets } from "./place-shards.ts";
 import { isEligible } from "./placement-node.ts";
-import { isAlive, isMoving, type PlacementView, type PlanShard, type ShardReplicas } from "./plan.ts";
+import { type GroupReplicas, isAlive, isMoving, type PlacementView, type PlanGroup } from "./plan.ts";
 
 export type ReplicaAction = "add" | "promote" | "demote" | "remove";
 
@@ -47,7 +47,7 @@ export type RequestPlan =
 /** Whether the current replicas, as reported by the shard's leader, fulfil the request. */
 export function isFulfilled(
   { action, node, shard }: ReplicaRequest,
-  { desiredVoters, desiredLearners, current }: ShardReplicas,
+  { desiredVoters, desiredLearners, current }: GroupReplicas,
 ): boolean {
   const [isVoter, isLearner] = [current.voters.includes(node), current.learners.includes(node)];
   switch (action) {
@@ -68,7 +68,7 @@ export function isFulfilled(
 /** Whether the desired replicas already include the request. */
 export function isDesired(
   { action, node, shard }: ReplicaRequest,
-  { desiredVoters, desiredLearners }: ShardReplicas,
+  { desiredVoters, desiredLearners }: GroupReplicas,
 ): boolean {
   switch (action) {
     case "add":
@@ -85,7 +85,7 @@ export function isDesired(
 /** The shards that a request applies to. */
 export function shardsOf(
   { action, node, shard }: ReplicaRequest,
-  shards: readonly ShardReplicas[],
+  shards: readonly GroupReplicas[],
 ): readonly number[] {
   if (shard !== undefined) return [shard];
   const all = [...shards.keys()];
@@ -107,7 +107,7 @@ export function planRequest(view: PlacementView, request: ReplicaRequest): Reque
   const concerned = shardsOf(request, view.shards);
   if (concerned.length === 0) return refused(`${node} has no replica of any shard`);
   // A voter that is still a desired learner was not promoted by an operator yet.
-  const isOpen = (row: PlanShard) =>
+  const isOpen = (row: PlanGroup) =>
     !isDesired(request, row) || (action === "promote" && row.desiredLearners.includes(node));
   const open = concerned.filter((at) => isOpen(view.shards[at]!));
   for (const at of concerned) {
@@ -138,7 +138,7 @@ export function planRequest(view: PlacementView, request: ReplicaRequest): Reque
 /** Why the request is impossible for a shard, as the words between the node and the shard. */
 function faultOf(
   { action, node, shard }: ReplicaRequest,
-  { desiredVoters, desiredLearners }: ShardReplicas,
+  { desiredVoters, desiredLearners }: GroupReplicas,
 ): string | undefined {
   const votes = desiredVoters.includes(node);
   if (action === "add" && shard !== undefined && votes && !desiredLearners.includes(node))
@@ -147,7 +147,7 @@ function faultOf(
   return (action === "promote" || action === "demote") && !hasPart ? "has no replica of" : undefined;
 }
 
-function touchesVotes({ action, node, shard }: ReplicaRequest, { desiredVoters }: ShardReplicas): boolean {
+function touchesVotes({ action, node, shard }: ReplicaRequest, { desiredVoters }: GroupReplicas): boolean {
   const votes = desiredVoters.includes(node);
   if (action === "promote") return !votes;
   return votes && (action === "demote" || shard !== undefined);
@@ -204,7 +204,7 @@ function setsAfter(
   return resizedSets(before, open, ring, { avoided, stays: node });
 }
 
-function nameOf(groups: readonly PlanShard[], position: number): string {
+function nameOf(groups: readonly PlanGroup[], position: number): string {
   return formatRange(groups[position]!.range ?? shardRange(position));
 }
 

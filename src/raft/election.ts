@@ -12,7 +12,7 @@ import { type HardState, type LogFloor, NO_FLOOR, type RaftConfig, type Role } f
 /** After a broken connection, voters campaign this many ticks apart: long enough for an election. */
 const SUCCESSION_TICKS = 2;
 /** If the leader falls silent, its followers campaign one after the other, this many per election timeout. */
-const TURNS = 5;
+const RANKS = 5;
 
 /**
  * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1, §5.2, §5.4.1). Two additions to
@@ -133,7 +133,7 @@ export class Election {
     this.#leader = leader;
     this.#lastLeader = leader;
     this.#lostLeader = undefined;
-    if (isNew) this.#waitForTurn(leader);
+    if (isNew) this.#waitByRank(leader);
     else this.#timer.restart();
     this.#sinceLeader = 0;
   }
@@ -150,13 +150,13 @@ export class Election {
     this.#scheduleCampaign();
     const request = this.#ignoredPreVote?.request;
     this.#ignoredPreVote = undefined;
-    if (this.#turnWithout(node) === 0) this.campaign();
+    if (this.#rankWithout(node) === 0) this.campaign();
     else if (request !== undefined && request.term > this.#term) this.onVoteRequest(request);
   }
 
   #scheduleCampaign(): void {
-    const turn = this.#turnWithout(this.#lostLeader);
-    if (turn !== undefined) this.#timer.shorten(1 + SUCCESSION_TICKS * turn);
+    const rank = this.#rankWithout(this.#lostLeader);
+    if (rank !== undefined) this.#timer.shorten(1 + SUCCESSION_TICKS * rank);
   }
 
   /**
@@ -164,15 +164,15 @@ export class Election {
    * of the paper, the first campaign would start later, and two candidates might split the vote. The first follower waits a little longer
    * than an election timeout: the others may have heard the leader a little later, and would still protect it.
    */
-  #waitForTurn(leader: NodeId): void {
-    const turn = this.#turnWithout(leader);
-    const turnTicks = Math.max(1, Math.floor(this.#electionTicks / TURNS));
-    if (turn === undefined) this.#timer.randomize();
-    else this.#timer.restartWith(this.#electionTicks + (turnTicks >> 1) + turnTicks * turn);
+  #waitByRank(leader: NodeId): void {
+    const rank = this.#rankWithout(leader);
+    const rankTicks = Math.max(1, Math.floor(this.#electionTicks / RANKS));
+    if (rank === undefined) this.#timer.randomize();
+    else this.#timer.restartWith(this.#electionTicks + (rankTicks >> 1) + rankTicks * rank);
   }
 
   /** The turn of this node among the voters without `leader`, in an order that rotates with the term; `undefined`: not a voter. */
-  #turnWithout(leader: NodeId | undefined): number | undefined {
+  #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
     const at = voters.indexOf(this.#id);
     return at < 0 ? undefined : (at + this.#term) % voters.length;

@@ -175,15 +175,15 @@ class Raft implements RaftCore {
   wake(): void {
     if (!this.#quiescent) return;
     this.#wakeSelf();
-    this.#turnToLeader();
+    this.#switchToLeader();
   }
 
   askForCommit(): void {
-    if (this.#log.commit < this.#log.lastIndex) this.#turnToLeader();
+    if (this.#log.commit < this.#log.lastIndex) this.#switchToLeader();
   }
 
   /** An unsolicited reply wakes the leader, which resumes its heartbeats, and asks it what is committed. */
-  #turnToLeader(outbox: Outbox = this.#outbox): void {
+  #switchToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
     const { id } = this.#config;
     if (leader === undefined || leader === id) return;
@@ -269,7 +269,7 @@ class Raft implements RaftCore {
   keepAlive(): readonly RaftMessage[] {
     if (this.#quiescent) return NOTHING;
     const outbox = new Outbox();
-    if (this.#leadership === undefined) this.#turnToLeader(outbox);
+    if (this.#leadership === undefined) this.#switchToLeader(outbox);
     else this.#leadership.keepAlive(outbox);
     return outbox.takeNow();
   }

@@ -94,14 +94,14 @@ export type Execute = (
   reply: Reply,
   environment: Environment,
   // biome-ignore lint/suspicious/noConfusingVoidType: most commands return nothing
-) => Steps | void;
+) => Resumable | void;
 
 /**
  * A command whose work depends on the size of its keys is a generator that yields after each element. A long read pauses there while other
  * clients are served, and continues on a snapshot. Every other command runs to its end. A command must not throw `CommandError` after it
  * has yielded.
  */
-export type Steps = Generator<void, void>;
+export type Resumable = Generator<void, void>;
 
 export type CommandFlag =
   | "admin"

@@ -108,7 +108,7 @@ export class AppliedState {
       logTimeMs: this.#logTimeMs,
       replicatedIndex: this.#replicatedIndex,
       dump: this.#deps.machine.dump(),
-      generation: this.#deps.space?.generation ?? 0,
+      bank: this.#deps.space?.bank ?? 0,
       membership: this.#membership,
       base: this.#base,
     });

@@ -19,7 +19,7 @@ import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { Membership } from "../raft/configuration.ts";
 import type { Engine } from "../storage/engine.ts";
-import type { Generation } from "./state/engine-keys.ts";
+import type { Bank } from "./state/engine-keys.ts";
 import { metaKey } from "./state/engine-keys.ts";
 import { decodeDump } from "./state/machine-dump.ts";
 
@@ -31,8 +31,8 @@ export interface GroupMeta {
   readonly replicatedIndex: LogIndex;
   /** The dump of the state machine; `null`: the machine is new. */
   readonly dump: unknown;
-  /** The active generation of the group's space (`group-space.ts`). */
-  readonly generation: Generation;
+  /** The active bank of the group's space (`group-space.ts`). */
+  readonly bank: Bank;
   /** The members by the last applied config entry. */
   readonly membership: Membership;
   /** The last entry of the last installed snapshot, or the entry after which the log of the group began; 0: none. */
@@ -47,7 +47,7 @@ type PlainMeta = [
   logTimeMs: number,
   replicatedIndex: number,
   dump: unknown,
-  generation: Generation,
+  bank: Bank,
   members: PlainMembership,
   base: [index: number, term: number],
 ];
@@ -63,7 +63,7 @@ export function encodeMeta(meta: GroupMeta): Uint8Array {
     meta.logTimeMs,
     meta.replicatedIndex,
     meta.dump,
-    meta.generation,
+    meta.bank,
     plainMembership(meta.membership),
     [meta.base.index, meta.base.term],
   ];
@@ -77,7 +77,7 @@ export function emptyMeta(configuration: Configuration): GroupMeta {
     logTimeMs: 0,
     replicatedIndex: INDEX_ZERO,
     dump: null,
-    generation: 0,
+    bank: 0,
     membership: { index: INDEX_ZERO, configuration },
     base: { index: INDEX_ZERO, term: TERM_ZERO },
   };
@@ -96,16 +96,14 @@ export function shardsInMeta(group: GroupId, { dump }: Pick<GroupMeta, "dump">):
 }
 
 export function decodeMeta(bytes: Uint8Array): GroupMeta {
-  const [applied, logTimeMs, replicatedIndex, dump, generation, members, base] = decodeObject(
-    bytes,
-  ) as PlainMeta;
+  const [applied, logTimeMs, replicatedIndex, dump, bank, members, base] = decodeObject(bytes) as PlainMeta;
   const [at, voters, outgoing, learners] = members;
   return {
     applied: logIndex(applied),
     logTimeMs,
     replicatedIndex: logIndex(replicatedIndex),
     dump,
-    generation,
+    bank,
     membership: { index: logIndex(at), configuration: { voters, outgoing, learners } },
     base: { index: logIndex(base[0]), term: term(base[1]) },
   };

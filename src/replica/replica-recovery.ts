@@ -9,7 +9,7 @@ import type { ReplicaDependencies } from "./replica-dependencies.ts";
  */
 export function recoverLog(
   { group, logStore, space }: Pick<ReplicaDependencies, "group" | "logStore" | "space">,
-  { applied, base, generation, dump }: GroupMeta,
+  { applied, base, bank, dump }: GroupMeta,
 ): GroupLog {
   const log = logStore.group(group);
   // The group is new, or the node stopped after the engine had installed a snapshot and before the log was restarted behind it.
@@ -26,7 +26,7 @@ export function recoverLog(
       `cannot start group ${group}: its data includes entries up to ${applied}, but the Raft log holds entries ${log.firstIndex} to ${log.lastIndex}; a part of the log is missing`,
     );
   }
-  space?.use(generation);
+  space?.use(bank);
   // Only a stored replica can have leftovers of a snapshot.
   if (dump !== null) space?.clearInactive();
   return log;

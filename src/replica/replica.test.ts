@@ -31,8 +31,8 @@ import { GroupSpace } from "./snapshot/group-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "./snapshot/snapshot-format.ts";
 import { SnapshotSender } from "./snapshot/snapshot-sender.ts";
 import { ApplyBuffer } from "./state/apply-buffer.ts";
-import { CommandBatch } from "./state/command-batch.ts";
 import { EngineKeys } from "./state/engine-keys.ts";
+import { EntryEncoder } from "./state/entry-codec.ts";
 import { KeyValueMachine } from "./state/key-value-machine.ts";
 
 const GROUP = groupId(1);
@@ -59,7 +59,7 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
 
 /** The data of an entry with these commands. */
 function dataOf(timeMs: number, replicatedIndex: number, ...commands: LogCommand[]): Uint8Array {
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   for (const command of commands) batch.add(command);
   return batch.take(timeMs, logIndex(replicatedIndex));
 }
@@ -853,7 +853,7 @@ describe("a node that died after the engine installed a snapshot, and before the
       logTimeMs: 5,
       replicatedIndex: logIndex(0),
       dump: null,
-      generation: 1,
+      bank: 1,
       membership,
       base,
     }).slice();
@@ -937,7 +937,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   expect(readStale("k")?.value).toEqual(utf8("v"));
   expect(decodeMeta(shard.metaForSeal())).toMatchObject({
     applied: 9,
-    generation: 1,
+    bank: 1,
     membership,
     base: { index: 9, term: 4 },
     logTimeMs: 77,

@@ -81,11 +81,11 @@ import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { EarlyMessage } from "./split/pending-splits.ts";
 import type { SplitRequest } from "./split/split-proposer.ts";
 import { type ChildState, Splitter } from "./split/splitter.ts";
-import { splitIn } from "./state/command-batch.ts";
+import { splitIn } from "./state/entry-codec.ts";
 import type { KeyCounters } from "./state/key-counters.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
-import type { BatchWrite } from "./write/group-write.ts";
-import { revisionAt } from "./write/restore-steps.ts";
+import type { CrossGroupWrite } from "./write/group-write.ts";
+import { revisionAt } from "./write/restore-executor.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
 export interface HostedReplicaDependencies extends ReplicaDependencies {
@@ -349,7 +349,7 @@ export class Replica {
   }
 
   /** Like `write`, for a request of the coordinator. The response must not cause another request before the turn has ended. */
-  writeForBatch(request: BatchWrite, sink: ReplySink, requestId: number, nowMs: number): void {
+  writeCrossGroup(request: CrossGroupWrite, sink: ReplySink, requestId: number, nowMs: number): void {
     const response = request.kind === "lockKeys" ? this.#writes.readLocked(request) : undefined;
     if (response !== undefined) sink.reply(requestId, response);
     else {
@@ -364,7 +364,7 @@ export class Replica {
    * took the locks of the next, a read would never find its key unlocked. So while reads wait, the next batch's request locks nothing. Its
    * empty response follows the release, and the coordinator then asks again.
    */
-  #behindWaitingReads(request: BatchWrite): BatchWrite {
+  #behindWaitingReads(request: CrossGroupWrite): CrossGroupWrite {
     if (request.kind !== "lockKeys" || this.#reads.waitingForLocks === 0) return request;
     return this.#deps.splits!.machine.locks.isHeldByOther(request.id) ? { ...request, needs: [] } : request;
   }
@@ -909,7 +909,7 @@ export class Replica {
   }
 
   #submitReads(): void {
-    if (!this.#reads.hasBatched) return;
+    if (!this.#reads.hasUnconfirmed) return;
     this.#idleTicks = 0;
     this.#reads.submit();
   }

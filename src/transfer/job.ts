@@ -51,19 +51,19 @@ export class JobError extends Error {
   }
 }
 
-const TURN_MS = 25;
+const SLICE_MS = 25;
 
 /**
  * Returns a function to await between the steps of a job. It throws after Ctrl-C. Signals, progress and connections need turns of the event
  * loop, which a job that only reads files would never give them.
  */
 export function checkpoints({ env: { clock }, signal }: Job): () => Promise<void> | undefined {
-  let turnEndMs = clock.nowMs() + TURN_MS;
+  let sliceEndMs = clock.nowMs() + SLICE_MS;
   return () => {
     signal.throwIfAborted();
-    if (clock.nowMs() < turnEndMs) return undefined;
+    if (clock.nowMs() < sliceEndMs) return undefined;
     return pause(clock, 0).then(() => {
-      turnEndMs = clock.nowMs() + TURN_MS;
+      sliceEndMs = clock.nowMs() + SLICE_MS;
     });
   };
 }

@@ -61,7 +61,7 @@ export class Watch {
     );
   }
 
-  /** The position before the batch that is being delivered. */
+  /** The position before the page that is being delivered. */
   get token(): string {
     return encodeToken(this.#reader);
   }
@@ -70,8 +70,8 @@ export class Watch {
     this.#reader.close();
   }
 
-  /** The events in batches. An empty batch says that `token` may have advanced. */
-  async *batches(): AsyncGenerator<readonly WatchEvent[], void> {
+  /** The events in pages. An empty page says that `token` may have advanced. */
+  async *pages(): AsyncGenerator<readonly WatchEvent[], void> {
     const reader = this.#reader;
     let owesReady = this.#request.initial;
     for await (const delivery of reader.pages()) {

@@ -236,7 +236,7 @@ test(
 );
 
 test(
-  "the first scan after many writes sorts them in short steps",
+  "the first scan after many writes sorts them in time slices",
   () =>
     withCluster({ nodes: 1, shards: "default" }, async ({ nodes }) => {
       using client = await RespClient.connect(nodes[0]!.port);

@@ -38,8 +38,8 @@ export async function findDifferences(
   const { job } = live;
   const checkpoint = checkpoints(job);
   const nowMs = job.env.clock.wallMs();
-  for await (const batch of saved) {
-    for (const item of batch) {
+  for await (const itemPage of saved) {
+    for (const item of itemPage) {
       const fingerprint = await fingerprintOf(item, nowMs, checkpoint);
       if (fingerprint !== undefined) fingerprints.put(concatBytes([MARK, item.key]), fingerprint);
     }

@@ -9,7 +9,7 @@ import type { KeyspaceOptions } from "../../client/options.ts";
 import { counted } from "../../lib/counted.ts";
 import { importItems } from "../../transfer/import/import.ts";
 import { ImportTally } from "../../transfer/import/import-tally.ts";
-import type { Batch } from "../../transfer/import/source.ts";
+import type { ItemPage } from "../../transfer/import/source.ts";
 import type { KeyItem, KeyspaceItem } from "../../transfer/items.ts";
 import { type Job, JobError } from "../../transfer/job.ts";
 import type { Refusals } from "../../transfer/refusals.ts";
@@ -138,7 +138,7 @@ async function prepare(
     // A dry run that replaces nothing counts the existing keys.
     const replaces = !isDryRun && !isOnlyMissing;
     const settings = { keyspace: DEFAULT_KEYSPACE, replaces, isDryRun, isWithinLimits: true };
-    return importItems(job, client, batchesOf(job, saved, keys), settings, tally);
+    return importItems(job, client, itemPagesOf(job, saved, keys), settings, tally);
   };
   const growth = new Growth();
   const tally = new ImportTally(job, growth.add);
@@ -179,9 +179,13 @@ function savedKeyspace(verified: Verified, name: string, untilMs: number): Keysp
 }
 
 /** Begins with the keyspace, so that the importer creates one that was dropped. */
-async function* batchesOf(job: Job, saved: Keyspace | undefined, keys: Keys): AsyncGenerator<Batch, void> {
+async function* itemPagesOf(
+  job: Job,
+  saved: Keyspace | undefined,
+  keys: Keys,
+): AsyncGenerator<ItemPage, void> {
   if (saved !== undefined) yield [keyspaceItem(saved)];
-  for await (const batch of keys()) yield withProgress(job, batch);
+  for await (const itemPage of keys()) yield withProgress(job, itemPage);
 }
 
 function keyspaceItem({ name, mode, colocated, quorum }: Keyspace): KeyspaceItem {

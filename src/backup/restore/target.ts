@@ -9,8 +9,8 @@ import {
 } from "../../../protocol/messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { BOOLEAN, CLUSTER_STATUS, INTEGER, KEYSPACES, VALUE } from "../../client/answers.ts";
-import type { Answer, Outgoing, Route } from "../../client/call.ts";
 import { FlotillaError } from "../../client/errors.ts";
+import type { Answer, Outgoing, Route } from "../../client/pending-request.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
 import { type Job, JobError, pause } from "../../transfer/job.ts";
 import { retrying } from "../../transfer/retries.ts";

@@ -5,8 +5,8 @@ import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from ".
 import { SLOTS } from "../../../protocol/limits.ts";
 import { node, record, text } from "../../../protocol/schema.ts";
 import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
-import type { Route } from "../../client/call.ts";
 import { FlotillaError } from "../../client/errors.ts";
+import type { Route } from "../../client/pending-request.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
 import { feedSources } from "../../client/watch/feed-source.ts";
 import { type Job, JobError } from "../../transfer/job.ts";

@@ -1,7 +1,7 @@
 /** The part of `import` that reads from a running Redis server. */
 import { tmpdir } from "node:os";
 import { readRedisServer, type ServerOptions } from "../../transfer/import/redis/server-source.ts";
-import type { Batch } from "../../transfer/import/source.ts";
+import type { ItemPage } from "../../transfer/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
 import { bytesOf, textOf } from "./arguments.ts";
@@ -13,7 +13,7 @@ export const SERVER_OPTIONS: readonly CommandOption[] = [
 ];
 
 /** Throws `UsageError`. */
-export function serverSource(options: Options): (url: string, job: JobContext) => AsyncIterable<Batch> {
+export function serverSource(options: Options): (url: string, job: JobContext) => AsyncIterable<ItemPage> {
   const optionsOf = serverOptions(options);
   return (url, job) => readRedisServer(url, job, optionsOf(job));
 }

@@ -78,10 +78,10 @@ export const IMPORT_COMMAND: Command<JobAction> = {
         const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
         const tally = new ImportTally(job);
         const found = source(expandHome(location), job, sourceOptions);
-        const batches = keyPrefix === undefined ? found : withKeyPrefix(found, keyPrefix);
+        const itemPages = keyPrefix === undefined ? found : withKeyPrefix(found, keyPrefix);
         try {
           const settings = { keyspace, replaces: options.replace === true, isDryRun };
-          await withLimitWarnings(job, client, () => importItems(job, client, batches, settings, tally));
+          await withLimitWarnings(job, client, () => importItems(job, client, itemPages, settings, tally));
         } catch (error) {
           if (tally.written > 0 && !isDryRun)
             job.warn(`${counted(tally.written, "key")} had been imported when the import stopped`);

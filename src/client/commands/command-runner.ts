@@ -26,7 +26,7 @@ import type { ClientEnv, RequestRunner, RunnerOptions } from "../request-runner.
 import type { Attempt, Delivery, RedisConnection, RedisListener } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
 
-interface Call {
+interface Invocation {
   readonly connections: RedisConnections;
   readonly command: Uint8Array;
   readonly isBlocking: boolean;
@@ -69,14 +69,14 @@ export class CommandRunner {
     const connections = this.#connectionsOf(keyspace);
     const slot = homeSlotOf(keyspace);
     const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
-    const call: Call = { connections, command, isBlocking: mayBlock(args), deadlineMs, signal };
+    const invocation: Invocation = { connections, command, isBlocking: mayBlock(args), deadlineMs, signal };
     const isScript = isWritingScript(args);
     let failed: string | undefined;
     const home = (): string => (connections.home ??= this.#runner.addressFor(slot, failed));
     let redirect: string | undefined;
     for (let attempts = 0; ; attempts++) {
       const address = redirect ?? home();
-      const result = await this.#attempt(call, address);
+      const result = await this.#attempt(invocation, address);
       if (result.kind === "reply" && !(result.reply instanceof Error)) return result.reply;
       const wasRedirected = redirect !== undefined;
       redirect = isScript ? undefined : redirectOf(result);
@@ -86,10 +86,10 @@ export class CommandRunner {
       if (isAtFault) failed = address;
       if (isAtFault && connections.home === address) connections.home = undefined;
       const isFinal = this.#isClosed || result.kind === "aborted" || !(error.retryable || redirect);
-      if (error.outcome === "unknown" && !isFinal && (await this.#onlyReads(args, call, home())))
+      if (error.outcome === "unknown" && !isFinal && (await this.#onlyReads(args, invocation, home())))
         error = failureOf(result, address, false, "notDone");
       // A blocking read may have waited for long, and a repeated XREAD with `$` would miss entries.
-      const hasBlocked = call.isBlocking && result.kind === "lost" && result.wasSent;
+      const hasBlocked = invocation.isBlocking && result.kind === "lost" && result.wasSent;
       const backoffMs = Math.min(BACKOFF_FIRST_MS * 2 ** attempts, BACKOFF_MAX_MS);
       const isLate = this.#runner.nowMs() + backoffMs >= deadlineMs;
       if (isFinal || error.outcome === "unknown" || hasBlocked || isLate) throw error;
@@ -164,7 +164,10 @@ export class CommandRunner {
     return isReplaced ? `ERR keyspace ${id} was dropped` : undefined;
   }
 
-  #attempt({ connections, command, isBlocking, deadlineMs, signal }: Call, address: string): Promise<Result> {
+  #attempt(
+    { connections, command, isBlocking, deadlineMs, signal }: Invocation,
+    address: string,
+  ): Promise<Result> {
     if (signal?.aborted) return Promise.resolve({ kind: "aborted", wasSent: false });
     if (this.#isClosed || parseAddress(address) === undefined) {
       const reason = this.#isClosed ? "the client was closed" : "the address is invalid";
@@ -193,14 +196,14 @@ export class CommandRunner {
   }
 
   /** Asks a node, so that the library needs no table of commands. Without an answer, the command counts as a write. */
-  #onlyReads(args: RespCommand, { connections }: Call, address: string): Promise<boolean> {
+  #onlyReads(args: RespCommand, { connections }: Invocation, address: string): Promise<boolean> {
     const name = fromUtf8(args[0]!).toLowerCase();
     let isReadOnly = this.#readOnly.get(name);
     if (isReadOnly === undefined) {
       const command = encodeCommand(["COMMAND", "INFO", name].map(utf8));
       const deadlineMs = this.#runner.nowMs() + this.#options.connectTimeoutMs;
-      const call = { connections, command, isBlocking: false, deadlineMs, signal: undefined };
-      isReadOnly = this.#attempt(call, address).then((result) => {
+      const invocation = { connections, command, isBlocking: false, deadlineMs, signal: undefined };
+      isReadOnly = this.#attempt(invocation, address).then((result) => {
         if (result.kind === "reply" && Array.isArray(result.reply)) {
           const [info] = result.reply as [[name: unknown, arity: unknown, flags: unknown[]] | null];
           return info?.[2].includes("readonly") === true;

@@ -15,7 +15,7 @@ interface Member {
 export class RequestMerger {
   readonly #send: (request: Changes) => Promise<ChangePage>;
   readonly #endOfTurn: (callback: () => void) => void;
-  #batches = new Map<string, Member[]>();
+  #queues = new Map<string, Member[]>();
 
   constructor(send: (request: Changes) => Promise<ChangePage>, endOfTurn: (callback: () => void) => void) {
     this.#send = send;
@@ -28,20 +28,20 @@ export class RequestMerger {
     if (filters === undefined) return this.#send(request);
     const { shards, index, offset } = from;
     const name = `${index} ${offset} ${shards.first} ${shards.end} ${keyspace} ${waitMs} ${isBusy} ${history}`;
-    if (this.#batches.size === 0) this.#endOfTurn(this.#flush);
+    if (this.#queues.size === 0) this.#endOfTurn(this.#flush);
     return new Promise((resolve, reject) => {
-      const batch = this.#batches.get(name);
-      if (batch === undefined) this.#batches.set(name, [{ request, resolve, reject }]);
-      else batch.push({ request, resolve, reject });
+      const queue = this.#queues.get(name);
+      if (queue === undefined) this.#queues.set(name, [{ request, resolve, reject }]);
+      else queue.push({ request, resolve, reject });
     });
   }
 
   readonly #flush = (): void => {
-    const batches = this.#batches;
-    this.#batches = new Map();
-    for (const batch of batches.values())
-      for (let at = 0; at < batch.length; at += WATCH_FILTERS_MAX)
-        this.#sendTogether(batch.slice(at, at + WATCH_FILTERS_MAX));
+    const queues = this.#queues;
+    this.#queues = new Map();
+    for (const queue of queues.values())
+      for (let at = 0; at < queue.length; at += WATCH_FILTERS_MAX)
+        this.#sendTogether(queue.slice(at, at + WATCH_FILTERS_MAX));
   };
 
   #sendTogether(members: readonly Member[]): void {

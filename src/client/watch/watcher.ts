@@ -93,7 +93,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   async *#iterate(): AsyncGenerator<WatchEvent, void> {
     try {
       const watch = await Promise.race([this.#opening, this.#closing]);
-      for await (const events of watch?.batches() ?? []) {
+      for await (const events of watch?.pages() ?? []) {
         if (events.length === 0) this.#eventToken = undefined;
         for (const event of events) {
           if (this.#isClosed) return;

@@ -54,23 +54,23 @@ export class PasswordChecks {
 
   /** Hashes a new password, in turn with the checks. */
   async hash(password: Uint8Array): Promise<string> {
-    return await this.#inTurn(() => this.#hashing.hash(password));
+    return await this.#enqueue(() => this.#hashing.hash(password));
   }
 
   async #verify(hashes: readonly string[], password: Uint8Array): Promise<boolean> {
     if (hashes.length === 0) {
       this.#decoy ??= this.hash(crypto.getRandomValues(new Uint8Array(16)));
       const decoy = await this.#decoy;
-      await this.#inTurn(() => this.#hashing.verify(password, decoy));
+      await this.#enqueue(() => this.#hashing.verify(password, decoy));
       return false;
     }
     for (const hash of hashes) {
-      if (await this.#inTurn(() => this.#hashing.verify(password, hash))) return true;
+      if (await this.#enqueue(() => this.#hashing.verify(password, hash))) return true;
     }
     return false;
   }
 
-  async #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.#running >= RUNNING_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#running++;
     try {

@@ -16,7 +16,7 @@ import type { ClientResponse, Exists } from "../../../protocol/messages.ts";
 import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { GroupHead } from "../../backup/format/manifest.ts";
-import type { QuorumService } from "../../leaderless/quorum-service.ts";
+import type { LeaderlessService } from "../../leaderless/leaderless-service.ts";
 import type { RecordScan } from "../../leaderless/scan-coordinator.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
@@ -33,7 +33,7 @@ export interface BackupServiceDependencies extends BackupStreamsDependencies {
   readonly membership: Pick<Membership, "metadata">;
   readonly network: Pick<PeerNetwork, "forward">;
   readonly keyspaces: Pick<Keyspaces, "refusal" | "quorumSettings">;
-  readonly leaderless: Pick<QuorumService, "host">;
+  readonly leaderless: Pick<LeaderlessService, "host">;
 }
 
 type Reply = (response: ClientResponse) => void;

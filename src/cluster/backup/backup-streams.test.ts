@@ -25,7 +25,7 @@ function setUp() {
   const entry = { value: new Uint8Array(1000), expiresAt: 0, revision: 2, isCollection: false };
   for (let n = 0; n < ROWS; n++) space.add(space.shards.first, utf8(`\0k${n}`), entry);
   space.fill();
-  space.switchGeneration();
+  space.switchBank();
   const load = { requests: 0 };
   const streams = new BackupStreams({ clock, log: new MemoryLog(), requests: () => load.requests });
   const open = (id: number) => streams.open(id, () => ({ opened: OPENED, cursor: new RowCursor(space, 0) }));

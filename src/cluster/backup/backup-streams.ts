@@ -32,10 +32,10 @@ interface Stream {
 /** Each pins tables and memtables of the engine. */
 const STREAMS_MAX = 8;
 const PART_BYTES = 512 * 1024;
-/** One step takes a fraction of a millisecond. */
-const STEP_ROWS = 256;
-const STEP_BYTES = 128 * 1024;
-/** For this long after another client's request, steps leave the event loop free for a moment. */
+/** One slice takes a fraction of a millisecond. */
+const SLICE_ROWS = 256;
+const SLICE_BYTES = 128 * 1024;
+/** For this long after another client's request, slices leave the event loop free for a moment. */
 const BUSY_MS = 50;
 const PAUSE_MS = 1;
 
@@ -105,15 +105,15 @@ export class BackupStreams {
     const { clock, requests } = this.#deps;
     if (requests() !== this.#requests) this.#busyUntilMs = clock.nowMs() + BUSY_MS;
     this.#requests = requests();
-    if (clock.nowMs() < this.#busyUntilMs) clock.timer(PAUSE_MS, () => this.#step(id, stream));
-    else clock.endOfTurn(() => this.#step(id, stream));
+    if (clock.nowMs() < this.#busyUntilMs) clock.timer(PAUSE_MS, () => this.#runSlice(id, stream));
+    else clock.endOfTurn(() => this.#runSlice(id, stream));
   }
 
-  #step(id: number, stream: Stream): void {
+  #runSlice(id: number, stream: Stream): void {
     if (this.#streams.get(id) !== stream) return;
     const { cursor, writer } = stream;
     try {
-      if (!stream.isAtEnd && !cursor.read(writer, STEP_ROWS, STEP_BYTES)) {
+      if (!stream.isAtEnd && !cursor.read(writer, SLICE_ROWS, SLICE_BYTES)) {
         stream.isAtEnd = true;
         cursor.close();
       }

@@ -60,22 +60,22 @@ function setUp() {
 
 test("after an unknown node tried to connect, the others are asked once for the topology", () => {
   const { discovery, asked, heard } = setUp();
-  discovery.turn();
+  discovery.tick();
   expect(asked).toEqual([]);
   discovery.metUnknownNode();
-  discovery.turn();
-  discovery.turn();
+  discovery.tick();
+  discovery.tick();
   expect(asked).toEqual([n2]);
   expect(heard).toEqual(["aa"]);
 });
 
 test("a node without connections asks at all addresses that it ever knew", () => {
   const { discovery, dialled, lose } = setUp();
-  for (let turn = 0; turn < 10; turn++) discovery.turn();
+  for (let tick = 0; tick < 10; tick++) discovery.tick();
   lose();
-  discovery.turn();
-  discovery.turn();
+  discovery.tick();
+  discovery.tick();
   expect(dialled).toEqual([]);
-  discovery.turn();
+  discovery.tick();
   expect(["seed:7001", "n2:7001"]).toContain(dialled[0]!);
 });

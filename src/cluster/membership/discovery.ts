@@ -18,14 +18,14 @@ export interface DiscoveryDependencies {
 }
 
 /** After so many turns without a connection, this node asks at all addresses that it ever knew. */
-const ALONE_TURNS_MAX = 3;
+const ALONE_TICKS_MAX = 3;
 
 /** Finds nodes that have moved, or that this node does not know yet. */
 export class Discovery {
   readonly #deps: DiscoveryDependencies;
   #metUnknownNode = false;
   /** Turns without any connection. */
-  #aloneTurns = 0;
+  #aloneTicks = 0;
   #isAsking = false;
   /** The seeds are tried as addresses of members, and some member is not connected yet. */
   #isGuessing = false;
@@ -40,13 +40,13 @@ export class Discovery {
   }
 
   /** Call it about once a second. */
-  turn(): void {
+  tick(): void {
     const peers = this.#deps.peers.status();
     this.#isGuessing &&= peers.some(({ connected }) => !connected);
     if (this.#metUnknownNode || this.#isGuessing) this.#askPeers();
     const isAlone = peers.length > 0 && !peers.some(({ connected }) => connected);
-    this.#aloneTurns = isAlone ? this.#aloneTurns + 1 : 0;
-    const isLost = this.#aloneTurns >= ALONE_TURNS_MAX && this.#deps.membership.metadata.clusterId !== "";
+    this.#aloneTicks = isAlone ? this.#aloneTicks + 1 : 0;
+    const isLost = this.#aloneTicks >= ALONE_TICKS_MAX && this.#deps.membership.metadata.clusterId !== "";
     if (isLost && !this.#isAsking) this.#askAround();
   }
 

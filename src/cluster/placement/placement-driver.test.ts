@@ -5,7 +5,7 @@ import { joiningNodesOf, type PlanNode, reportOf } from "../../placement/plan.ts
 import {
   PlacementDriver,
   type PlacementInput,
-  type PlacementInputShard,
+  type PlacementInputGroup,
   type VoterChange,
 } from "./placement-driver.ts";
 
@@ -19,7 +19,7 @@ class Metadata {
   isSplitting = false;
   ring: RingOptions = RING;
   nodes: PlanNode[];
-  shards: PlacementInputShard[];
+  shards: PlacementInputGroup[];
   /** The desired and the current voters of the system group. */
   voters: readonly NodeId[] = [];
   members: readonly NodeId[] = [];
@@ -67,10 +67,10 @@ class Metadata {
   }
 
   /** The proposed changes of replicas, or with `aboutLeaders` those of preferred leaders. */
-  turn(seconds = 1, aboutLeaders = false): VoterChange[] {
+  tick(seconds = 1, aboutLeaders = false): VoterChange[] {
     this.nowMs += seconds * 1000;
     this.proposals.length = 0;
-    this.driver.turn();
+    this.driver.tick();
     const isOrder = ({ shard, desiredVoters }: VoterChange) =>
       desiredVoters.toSorted().join() === this.shards[shard]!.desiredVoters.toSorted().join();
     return this.proposals.filter((proposal) => isOrder(proposal) === aboutLeaders);
@@ -107,50 +107,50 @@ const nodeOf = (id: string): PlanNode => {
 describe("replicas", () => {
   test("moves for balance wait for splits, but a drain does not", () => {
     const metadata = new Metadata(3);
-    metadata.turn();
+    metadata.tick();
     metadata.isSplitting = true;
     metadata.nodes.push(nodeOf("n4"));
-    expect(metadata.turn()).toEqual([]);
+    expect(metadata.tick()).toEqual([]);
     metadata.set("n1", { isLeaving: true });
-    expect(metadata.turn()).not.toEqual([]);
+    expect(metadata.tick()).not.toEqual([]);
   });
 
   test("moves for balance stop waiting for splits that make no progress", () => {
     const metadata = new Metadata(3);
-    metadata.turn();
+    metadata.tick();
     metadata.isSplitting = true;
     metadata.nodes.push(nodeOf("n4"));
-    expect(metadata.turn(600)).toEqual([]);
-    expect(metadata.turn(29)).toEqual([]);
-    expect(metadata.turn(1)).not.toEqual([]);
+    expect(metadata.tick(600)).toEqual([]);
+    expect(metadata.tick(29)).toEqual([]);
+    expect(metadata.tick(1)).not.toEqual([]);
   });
 
   test("the abandoned copy of a huge group does not delay the next one", () => {
     const metadata = new Metadata(3, 1);
     metadata.shards[0] = { ...metadata.shards[0]!, bytes: 1e9 };
-    metadata.turn();
+    metadata.tick();
     metadata.nodes.push(nodeOf("n4"));
     metadata.set("n1", { isLeaving: true });
-    metadata.apply(metadata.turn());
+    metadata.apply(metadata.tick());
     metadata.set("n4", { health: "down" });
     metadata.nodes.push(nodeOf("n5"));
-    metadata.apply(metadata.turn());
-    metadata.apply(metadata.turn());
+    metadata.apply(metadata.tick());
+    metadata.apply(metadata.tick());
     expect(metadata.held("n5")).toBe(1);
   });
 
   test("a new node gets its share, a few replicas at a time", () => {
     const metadata = new Metadata(4);
-    expect(metadata.turn()).toEqual([]);
+    expect(metadata.tick()).toEqual([]);
     metadata.nodes.push(nodeOf("n5"));
     for (let turns = 0; metadata.held("n5") < 7; turns++) {
       expect(turns).toBeLessThan(20);
-      const proposals = metadata.turn();
+      const proposals = metadata.tick();
       metadata.apply(proposals);
       expect(metadata.shards.filter((row) => joiningNodesOf(row).length > 0).length).toBeLessThanOrEqual(2);
       metadata.follow();
     }
-    expect(metadata.turn()).toEqual([]);
+    expect(metadata.tick()).toEqual([]);
     expect(reportOf(metadata.metadata, LIMITS)).toEqual({
       underWay: [],
       toCome: [],
@@ -160,55 +160,55 @@ describe("replicas", () => {
 
   test("a proposal counts against the limits, and is repeated if it is lost", () => {
     const metadata = new Metadata(4);
-    metadata.turn();
+    metadata.tick();
     metadata.nodes.push(nodeOf("n5"));
-    const first = metadata.turn();
+    const first = metadata.tick();
     expect(first).toHaveLength(LIMITS.movesPerNode);
-    expect(metadata.turn()).toEqual([]);
-    expect(metadata.turn(6).map(({ shard }) => shard)).toEqual(first.map(({ shard }) => shard));
+    expect(metadata.tick()).toEqual([]);
+    expect(metadata.tick(6).map(({ shard }) => shard)).toEqual(first.map(({ shard }) => shard));
     // Another change makes the proposal void, and the driver plans again.
     metadata.shards = metadata.shards.map((row) => ({ ...row, version: row.version + 1 }));
-    expect(metadata.turn()[0]!.version).toBe(2);
+    expect(metadata.tick()[0]!.version).toBe(2);
   });
 
   test("a withdrawn move is reported", () => {
     const metadata = new Metadata(4);
     metadata.nodes.push(nodeOf("n5"));
-    metadata.turn();
-    const begun = metadata.turn();
+    metadata.tick();
+    const begun = metadata.tick();
     const stays = begun.map(({ shard, desiredVoters }) => {
       return [shard, metadata.shards[shard]!.desiredVoters.find((id) => !desiredVoters.includes(id)), "n5"];
     });
     metadata.apply(begun);
     expect(metadata.takenBack).toEqual([]);
     metadata.set("n5", { health: "down" });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.takenBack.length).toBeGreaterThan(0);
     expect(metadata.takenBack).toEqual(stays);
   });
 
   test("another driver continues where the first one ended", () => {
     const metadata = new Metadata(4);
-    metadata.turn();
+    metadata.tick();
     metadata.nodes.push(nodeOf("n5"));
-    metadata.apply(metadata.turn());
+    metadata.apply(metadata.tick());
     metadata.replaceDriver();
-    metadata.turn();
-    expect(metadata.turn()).toEqual([]);
+    metadata.tick();
+    expect(metadata.tick()).toEqual([]);
     const underWay = reportOf(metadata.metadata, LIMITS).underWay;
     expect(underWay.map(({ add, bytes }) => [add, bytes])).toEqual([1, 2].map(() => [nodeId("n5"), 100]));
     metadata.follow();
-    expect(metadata.turn()).toHaveLength(2);
+    expect(metadata.tick()).toHaveLength(2);
   });
 
   test("the moved bytes per second stay within the limit", () => {
     const metadata = new Metadata(3);
-    metadata.turn();
+    metadata.tick();
     metadata.shards = metadata.shards.map((row) => ({ ...row, bytes: 450 }));
     for (let i = 4; i <= 9; i++) metadata.nodes.push(nodeOf(`n${i}`));
     let begun = 0;
     for (let second = 1; second <= 20; second++) {
-      const proposals = metadata.turn();
+      const proposals = metadata.tick();
       begun += 450 * proposals.length;
       expect(begun).toBeLessThanOrEqual(300 * second + 450);
       metadata.apply(proposals);
@@ -219,11 +219,11 @@ describe("replicas", () => {
 
   test("a lost node is replaced, and gets its share again when it returns", () => {
     const metadata = new Metadata(5);
-    metadata.turn();
+    metadata.tick();
     metadata.set("n2", { health: "down" });
-    expect(metadata.turn()).toEqual([]);
+    expect(metadata.tick()).toEqual([]);
     metadata.set("n2", { health: "lost" });
-    const proposals = metadata.turn();
+    const proposals = metadata.tick();
     expect(proposals.length).toBeGreaterThan(0);
     for (const { shard, desiredVoters } of proposals) {
       expect(metadata.shards[shard]!.desiredVoters).toContain(nodeId("n2"));
@@ -232,28 +232,28 @@ describe("replicas", () => {
     metadata.apply(proposals);
     metadata.follow();
     metadata.set("n2", { health: "up" });
-    const back = metadata.turn();
+    const back = metadata.tick();
     expect(back.every(({ desiredVoters }) => desiredVoters.includes(nodeId("n2")))).toBe(true);
   });
 
   test("only the leader of the system group proposes", () => {
     const metadata = new Metadata(4);
-    metadata.turn();
+    metadata.tick();
     metadata.nodes.push(nodeOf("n5"));
     metadata.isLeader = false;
-    expect(metadata.turn()).toEqual([]);
+    expect(metadata.tick()).toEqual([]);
     metadata.isLeader = true;
     // The first turn of a leader has no budget: its predecessor may have used it in the same second.
-    expect(metadata.turn()).toEqual([]);
-    expect(metadata.turn()).toHaveLength(2);
+    expect(metadata.tick()).toEqual([]);
+    expect(metadata.tick()).toHaveLength(2);
   });
 
   test("a drain is reported with its current and planned moves", () => {
     const metadata = new Metadata(5);
-    metadata.turn();
+    metadata.tick();
     metadata.set("n3", { isLeaving: true });
     const held = metadata.held("n3");
-    metadata.apply(metadata.turn());
+    metadata.apply(metadata.tick());
     const { underWay, toCome, estimate } = reportOf(metadata.metadata, LIMITS);
     expect(underWay.length).toBeGreaterThan(0);
     expect(underWay.length + toCome.length).toBeWithin(held, held + 3);
@@ -274,21 +274,21 @@ describe("at rest", () => {
         return 3;
       },
     };
-    metadata.turn();
+    metadata.tick();
     expect(looks).toBeGreaterThan(0);
     const before = looks;
-    for (let i = 0; i < 5; i++) metadata.turn();
+    for (let i = 0; i < 5; i++) metadata.tick();
     expect(looks).toBe(before);
     metadata.set("n2", { health: "down" });
-    metadata.turn();
+    metadata.tick();
     expect(looks).toBeGreaterThan(before);
     const then = looks;
     metadata.driver.reconsider();
-    metadata.turn();
+    metadata.tick();
     expect(looks).toBeGreaterThan(then);
     const last = looks;
     metadata.follow();
-    metadata.turn();
+    metadata.tick();
     expect(looks).toBeGreaterThan(last);
   });
 });
@@ -299,10 +299,10 @@ describe("leaders", () => {
 
   test("a leaving node gives up its leaderships at once", () => {
     const metadata = new Metadata(6);
-    metadata.turn();
+    metadata.tick();
     metadata.set("n3", { isLeaving: true });
     expect(led(metadata, "n3")).toBe(2);
-    const moves = metadata.turn();
+    const moves = metadata.tick();
     const orders = metadata.proposals.filter(({ desiredVoters }) => desiredVoters.includes(nodeId("n3")));
     expect(new Set(metadata.proposals.map(({ shard }) => shard)).size).toBe(metadata.proposals.length);
     metadata.apply([...moves, ...orders]);
@@ -311,25 +311,25 @@ describe("leaders", () => {
 
   test("are balanced once the replicas are where they belong, and then stay", () => {
     const metadata = new Metadata(4);
-    expect(metadata.turn(1, true)).toEqual([]);
+    expect(metadata.tick(1, true)).toEqual([]);
     const lopsided = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
     metadata.shards = lopsided;
     const count = (id: string) => led(metadata, id);
     expect(Math.max(...["n1", "n2", "n3", "n4"].map(count))).toBeGreaterThan(3);
     metadata.nodes.push(nodeOf("n5"));
-    expect(metadata.turn(1, true)).toEqual([]);
+    expect(metadata.tick(1, true)).toEqual([]);
     metadata.nodes.pop();
     metadata.shards = lopsided.map((row) => ({ ...row, version: 7 }));
-    metadata.apply(metadata.turn(1, true));
+    metadata.apply(metadata.tick(1, true));
     expect(["n1", "n2", "n3", "n4"].map(count)).toEqual([3, 3, 3, 3]);
-    expect(metadata.turn(1, true)).toEqual([]);
+    expect(metadata.tick(1, true)).toEqual([]);
   });
 
   test("are changed a few at a time", () => {
     const metadata = new Metadata(3, 90);
-    metadata.turn();
+    metadata.tick();
     metadata.shards = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
-    expect(metadata.turn(1, true)).toHaveLength(16);
+    expect(metadata.tick(1, true)).toHaveLength(16);
   });
 });
 
@@ -345,13 +345,13 @@ describe("the system group's votes", () => {
 
   test("follow the nodes, one change after the other", () => {
     const metadata = voting(5, "n1", "n2", "n3");
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1", "n2", "n3", "n4", "n5"));
     metadata.set("n1", { isLeaving: true });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toHaveLength(5);
     metadata.members = metadata.voters;
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toHaveLength(3);
     expect(metadata.voters).not.toContain(nodeId("n1"));
   });
@@ -359,28 +359,28 @@ describe("the system group's votes", () => {
   test("are changed again if a new voter is down", () => {
     const metadata = voting(4, "n1", "n2", "n3");
     metadata.set("n2", { isLeaving: true });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1", "n3", "n4"));
     metadata.set("n4", { health: "down" });
     metadata.nodes.push(nodeOf("n5"));
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1", "n3", "n5"));
     metadata.set("n5", { isLeaving: true });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1", "n2", "n3"));
   });
 
   test("are given to another node if the last voter is down", () => {
     const metadata = voting(4, "n1", "n2", "n3");
     for (const id of ["n2", "n3"]) metadata.set(id, { isLeaving: true });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1"));
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).toEqual(ids("n1"));
     // The change never happened, and n1 alone is no majority.
     metadata.set("n1", { health: "down" });
     metadata.set("n2", { isLeaving: false });
-    metadata.turn();
+    metadata.tick();
     expect(metadata.voters).not.toEqual(ids("n1"));
     expect(metadata.voters).toContain(nodeId("n2"));
   });
@@ -389,12 +389,12 @@ describe("the system group's votes", () => {
 test("a new number of replicas replaces the moves that were planned for the former one", () => {
   const metadata = new Metadata(5);
   metadata.ring = { ...RING, replicas: 5 };
-  metadata.turn();
-  metadata.apply(metadata.turn());
+  metadata.tick();
+  metadata.apply(metadata.tick());
   metadata.follow();
   metadata.ring = RING;
-  for (let turn = 0; turn < 3; turn++) {
-    const proposals = metadata.turn(10);
+  for (let tick = 0; tick < 3; tick++) {
+    const proposals = metadata.tick(10);
     expect(proposals.filter(({ desiredVoters }) => desiredVoters.length === 5)).toEqual([]);
     metadata.apply(proposals);
     metadata.follow();

@@ -18,11 +18,11 @@ import {
   neededMoves,
   nextMoves,
   type PlacementView,
-  type PlanShard,
+  type PlanGroup,
 } from "../../placement/plan.ts";
 import { systemVoters } from "../../placement/system-voters.ts";
 
-export interface PlacementInputShard extends PlanShard {
+export interface PlacementInputGroup extends PlanGroup {
   /** The version of the replica set. A proposal for another version has no effect. */
   readonly version: number;
 }
@@ -31,12 +31,12 @@ export interface PlacementInputShard extends PlanShard {
 export interface PlacementInput extends PlacementView {
   /** Grows with every change of the metadata. The health of nodes is not part of it. */
   readonly version: number;
-  readonly shards: readonly PlacementInputShard[];
+  readonly shards: readonly PlacementInputGroup[];
   /** Automatic splits are due. Moves for balance wait for them, because smaller groups need fewer bytes to be copied. */
   readonly isSplitting?: boolean;
   /** The desired voters of the system group, and its current members. */
   readonly systemVoters: readonly NodeId[];
-  readonly systemMembers: Pick<PlanShard["current"], "voters" | "outgoing">;
+  readonly systemMembers: Pick<PlanGroup["current"], "voters" | "outgoing">;
 }
 
 export interface PlacementDriverDependencies {
@@ -80,14 +80,14 @@ export class PlacementDriver {
   /** Since when splits have been due without one succeeding. */
   #splittingSinceMs: number | undefined;
   #budgetBytes = 0;
-  #turnMs: number | undefined;
+  #tickMs: number | undefined;
 
   constructor(deps: PlacementDriverDependencies) {
     this.#deps = deps;
   }
 
   /** Proposes the next changes. Call it when the metadata has changed, and about once a second. */
-  turn(): void {
+  tick(): void {
     const nowMs = this.#deps.nowMs();
     const metadata = this.#deps.metadata();
     if (metadata === undefined) {
@@ -106,9 +106,9 @@ export class PlacementDriver {
       this.#splittingSinceMs !== undefined && nowMs < this.#splittingSinceMs + SPLIT_WAIT_MS;
     const { limits } = this.#deps;
     // The budget of a long pause is not made up for.
-    const seconds = this.#turnMs === undefined ? 0 : Math.min(1, (nowMs - this.#turnMs) / 1000);
+    const seconds = this.#tickMs === undefined ? 0 : Math.min(1, (nowMs - this.#tickMs) / 1000);
     this.#budgetBytes = Math.min(limits.bytesPerSecond, this.#budgetBytes + seconds * limits.bytesPerSecond);
-    this.#turnMs = nowMs;
+    this.#tickMs = nowMs;
     // Usually nothing has changed.
     const state = JSON.stringify([metadata.version, metadata.nodes, metadata.systemMembers]);
     if (state === this.#restingState) return;
@@ -229,7 +229,7 @@ export class PlacementDriver {
     this.#proposed.clear();
     this.#needed = undefined;
     this.#restingState = undefined;
-    this.#turnMs = undefined;
+    this.#tickMs = undefined;
     this.#splittingSinceMs = undefined;
     this.#budgetBytes = 0;
   }

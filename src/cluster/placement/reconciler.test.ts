@@ -53,9 +53,9 @@ function setUp(clusterId: string) {
     restores: { openGroups: () => {} },
     replicas: { follow: note("replicas"), reports: { take: () => reports } },
     keyspaces: { propagateDrops: note("drops") },
-    placement: { driver: { turn: note("placement") }, splits: { turn: note("splits") } },
+    placement: { driver: { tick: note("placement") }, splits: { tick: note("splits") } },
     requirements: { commands: () => [] },
-    discovery: { turn: note("discovery") },
+    discovery: { tick: note("discovery") },
     directory: { update: note("addresses") },
     peers: {
       membersChanged: note("connections"),

@@ -30,7 +30,7 @@ export interface ReconcilerDependencies {
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
   readonly restores: Pick<Restores, "openGroups">;
   readonly placement: Pick<Placement, "driver" | "splits">;
-  readonly discovery: Pick<Discovery, "turn">;
+  readonly discovery: Pick<Discovery, "tick">;
   readonly requirements: Pick<Requirements, "commands">;
   readonly directory: PeerDirectory;
   readonly peers: Pick<Peers, "membersChanged" | "report">;
@@ -62,8 +62,8 @@ export class Reconciler {
       host.followMembers();
       onMetadataChanged();
       this.#deps.restores.openGroups();
-      placement.splits.turn();
-      placement.driver.turn();
+      placement.splits.tick();
+      placement.driver.tick();
       // A cluster that an older version has bootstrapped gets its features at once.
       this.#proposeLevel();
       this.#proposeRequirements();
@@ -87,14 +87,14 @@ export class Reconciler {
     if (!membership.mayTakePart) bootstrap.maintain();
     this.followMetadata();
     identityFile.saveMetadata(membership.savedMetadata);
-    discovery.turn();
+    discovery.tick();
     keyspaces.propagateDrops();
     this.#deps.restores.openGroups();
     this.#proposeLevel();
     this.#proposeRequirements();
     if (host.systemReplica.isLeader) this.#proposeMissingMetadata();
-    placement.splits.turn();
-    placement.driver.turn();
+    placement.splits.tick();
+    placement.driver.tick();
   }
 
   /** Connects to the nodes of the cluster, and creates and destroys replicas. */

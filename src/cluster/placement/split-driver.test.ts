@@ -22,13 +22,13 @@ function setUp(metadata: ClusterMetadata, down = "") {
     isApplied: () => true,
     propose,
   });
-  driver.turn();
+  driver.tick();
   return {
     state,
     /** The requested split points. */
     turnAfter(ms: number): number[] {
       state.nowMs += ms;
-      driver.turn();
+      driver.tick();
       return groupsOf(state.metadata.shards).flatMap(({ split }) => split?.at ?? []);
     },
     /** Returns the error message, if any. */

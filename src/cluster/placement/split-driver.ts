@@ -37,7 +37,7 @@ export class SplitDriver {
   }
 
   /** Call it when the metadata has changed, and about once a second. */
-  turn(): void {
+  tick(): void {
     const { clock, isResponsive, isApplied, propose } = this.#deps;
     const metadata = this.#deps.metadata();
     const due =

@@ -7,7 +7,7 @@ import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-rang
 import type { CommandRunner } from "../../data/command-runner.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Env } from "../../env/env.ts";
-import type { QuorumService } from "../../leaderless/quorum-service.ts";
+import type { LeaderlessService } from "../../leaderless/leaderless-service.ts";
 import { createRaft } from "../../raft/raft.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import type { ChangeFeed } from "../../replica/feed/change-feed.ts";
@@ -78,7 +78,7 @@ export interface ReplicasDependencies {
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   readonly limits: LimitSettings;
   /** The same shards' data of leaderless keyspaces. */
-  readonly leaderless: Pick<QuorumService, "hasMerged" | "isSynced" | "prepareShard">;
+  readonly leaderless: Pick<LeaderlessService, "hasMerged" | "isSynced" | "prepareShard">;
   /** Whether the metadata is durable on this node. A replica can't be recovered without it. */
   readonly isMetadataSaved: () => boolean;
   /** What runs on this node. */

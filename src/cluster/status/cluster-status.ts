@@ -13,7 +13,7 @@ import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messag
 import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { ClusterRequirements } from "../../../protocol/requirements.ts";
 import type { Clock, Timer } from "../../env/env.ts";
-import type { ShardReplicas } from "../../placement/plan.ts";
+import type { GroupReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
 import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
 import { isReplicaNode, learnersOf, type ReplicaSet } from "../system/cluster-metadata.ts";
@@ -23,7 +23,7 @@ import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 const SYSTEM_SHARD = -1;
 const LEAVING = errorResponse("UNAVAILABLE", "this node was removed from the cluster; ask another node");
 
-export type GroupPlacement = ShardReplicas & Pick<ReplicaSet, "shards">;
+export type GroupPlacement = GroupReplicas & Pick<ReplicaSet, "shards">;
 
 /** A member, with what this node knows without asking it. */
 export interface ClusterMember {

@@ -21,8 +21,8 @@ interface Size {
   readonly bytes: number;
 }
 
-/** A pass over all shards runs in steps of this length. A status does the first one, and later statuses show the results of the others. */
-const STEP_MS = 4;
+/** A pass over all shards runs in slices of this length. A status does the first one, and later statuses show the results of the others. */
+const SLICE_MS = 4;
 const PAUSE_MS = 12;
 const REFUSING_MS = 60_000;
 
@@ -59,7 +59,7 @@ export class KeyspaceMeter {
     const led = this.#deps.led();
     if (this.#pass === undefined) {
       this.#pass = this.#estimateAll(led);
-      this.#step();
+      this.#runSlice();
     }
     return {
       version: this.#deps.keyspaces.metadata.version,
@@ -114,10 +114,10 @@ export class KeyspaceMeter {
     return size;
   }
 
-  #step(): void {
+  #runSlice(): void {
     const { clock } = this.#deps;
     try {
-      for (const endMs = clock.nowMs() + STEP_MS; clock.nowMs() < endMs; ) {
+      for (const endMs = clock.nowMs() + SLICE_MS; clock.nowMs() < endMs; ) {
         const { done, value } = this.#pass!.next();
         if (done) this.#pass = undefined;
         if (done || value.disk?.shouldYield) break;
@@ -127,7 +127,7 @@ export class KeyspaceMeter {
       if (!(error instanceof StorageError)) throw error;
       this.#pass = undefined;
     }
-    if (this.#pass !== undefined) clock.timer(PAUSE_MS, () => this.#step());
+    if (this.#pass !== undefined) clock.timer(PAUSE_MS, () => this.#runSlice());
   }
 
   /** Yields after each shard. */

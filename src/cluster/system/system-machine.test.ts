@@ -5,7 +5,7 @@ import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { EntryBuffers } from "../../replica/log/entry-buffers.ts";
-import { CommandBatch, CommandBatchReader } from "../../replica/state/command-batch.ts";
+import { EntryEncoder, EntryReader } from "../../replica/state/entry-codec.ts";
 import {
   type ClusterMetadata,
   faultOf,
@@ -21,9 +21,9 @@ function setUp() {
   const changes: ClusterMetadata[] = [];
   const machine = new SystemMachine((metadata) => void changes.push(metadata));
   const apply = (command: SystemCommand | undefined) => {
-    const batch = new CommandBatch(new EntryBuffers(1024));
+    const batch = new EntryEncoder(new EntryBuffers(1024));
     if (command !== undefined) batch.addRaw(encodeSystemCommand(command));
-    const reader = new CommandBatchReader();
+    const reader = new EntryReader();
     reader.open(batch.take(1, logIndex(0)));
     machine.apply(reader, undefined);
   };

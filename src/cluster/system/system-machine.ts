@@ -7,7 +7,7 @@ import {
   shardsIn,
   widthOf,
 } from "../../../protocol/shard-range.ts";
-import type { CommandBatchReader } from "../../replica/state/command-batch.ts";
+import type { EntryReader } from "../../replica/state/entry-codec.ts";
 import { afterCommand } from "../../replica/state/keyspaces.ts";
 import type { ResponseReceiver, StateMachine } from "../../replica/state/state-machine.ts";
 import { afterChange, afterToken } from "../../security/user-facts.ts";
@@ -47,7 +47,7 @@ export class SystemMachine implements StateMachine {
     return this.#metadata;
   }
 
-  apply(commands: CommandBatchReader, _receiver: ResponseReceiver | undefined): void {
+  apply(commands: EntryReader, _receiver: ResponseReceiver | undefined): void {
     const bytes = commands.rest();
     if (bytes.length === 0) return;
     const next = applied(this.#metadata, decodeSystemCommand(bytes, commands.program));

@@ -3,7 +3,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { hasCode } from "../api.ts";
 import { bytesOf, type JsonBytes } from "../bytes.ts";
 import * as scripts from "./edit-scripts.ts";
-import type { Batch } from "./search.ts";
+import type { ItemPage } from "./search.ts";
 import type { Argument, Store } from "./store.ts";
 
 /** The cells of a row, one for each column. With `hasWords`, the last column takes all remaining cells. */
@@ -35,7 +35,7 @@ export interface Collection {
   expire?(store: Store, key: Uint8Array, element: Element, ttlMs: number | null): Promise<void>;
 }
 
-type Elements = Omit<Batch<Element, string>, "searched">;
+type Elements = Omit<ItemPage<Element, string>, "searched">;
 type ScanReply = readonly [cursor: string, items: readonly JsonBytes[]];
 
 const LIST_CHANGED = "the list has changed since this page was read; refresh it";
@@ -166,7 +166,7 @@ async function change(store: Store, command: readonly Argument[], refusal: strin
   if (!(await store.run(command))) throw new Error(refusal);
 }
 
-/** `items` includes the first one of the next batch, if there is one. */
+/** `items` includes the first one of the next page, if there is one. */
 function firstOf(items: readonly Element[], count: number, next: string | undefined): Elements {
   return { items: items.slice(0, count), next: items.length > count ? next : undefined };
 }

@@ -3,7 +3,7 @@ import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { Failure } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useRetry } from "../use-retry.ts";
-import { type Batch, fillPage, isComplete, type Source } from "./search.ts";
+import { fillPage, type ItemPage, isComplete, type Source } from "./search.ts";
 
 export interface Pages<Item> {
   /** The matches so far. */
@@ -19,7 +19,7 @@ export interface Pages<Item> {
 interface Reading<Item, Cursor> {
   /** Identifies the source and the page. */
   readonly read: unknown;
-  readonly page: Batch<Item, Cursor>;
+  readonly page: ItemPage<Item, Cursor>;
   readonly status: "running" | "stopped" | "done";
   readonly error?: Error;
 }
@@ -34,7 +34,7 @@ export function usePages<Item, Cursor>(source: Source<Item, Cursor>, plural: str
   /** Identifies the running search, which ends when this changes. */
   const run = useRef(0);
   const read = useCallback(
-    async (begun: Batch<Item, Cursor>, shown = begun, searchedMax = Number.POSITIVE_INFINITY) => {
+    async (begun: ItemPage<Item, Cursor>, shown = begun, searchedMax = Number.POSITIVE_INFINITY) => {
       const id = ++run.current;
       const show = (changes: Partial<Reading<Item, Cursor>>): void =>
         setLast((state) => ({ ...state!, ...changes }));

@@ -1,15 +1,15 @@
 /**
- * A search reads keys or elements in batches, and filters them in the browser. Each request is therefore short, and a search can
- * report its progress and stop after any batch, however few matches there are.
+ * A search reads keys or elements in pages, and filters them in the browser. Each request is therefore short, and a search can
+ * report its progress and stop after any page, however few matches there are.
  */
 import { escapeGlob, globMatches } from "../../lib/glob.ts";
 import { hasCode } from "../api.ts";
 
 export const PAGE_ITEMS = 100;
-const BATCH_ITEMS_MAX = 3200;
+const PAGE_ITEMS_MAX = 3200;
 const STAR = 0x2a;
 
-export interface Batch<Item, Cursor> {
+export interface ItemPage<Item, Cursor> {
   /** The items that match. */
   readonly items: readonly Item[];
   /** How many items were read, including those that do not match. */
@@ -22,26 +22,26 @@ export interface Batch<Item, Cursor> {
 export type Source<Item, Cursor> = (
   cursor: Cursor | undefined,
   count: number,
-) => Promise<Batch<Item, Cursor>>;
+) => Promise<ItemPage<Item, Cursor>>;
 
-/** Adds batches to `begun` until they fill a page or the source ends, and yields the page after each batch. */
+/** Adds pages to `begun` until they fill a page or the source ends, and yields the page after each page. */
 export async function* fillPage<Item, Cursor>(
   source: Source<Item, Cursor>,
-  begun: Batch<Item, Cursor>,
-): AsyncGenerator<Batch<Item, Cursor>> {
+  begun: ItemPage<Item, Cursor>,
+): AsyncGenerator<ItemPage<Item, Cursor>> {
   let page = begun;
   let count = PAGE_ITEMS;
-  let countMax = BATCH_ITEMS_MAX;
+  let countMax = PAGE_ITEMS_MAX;
   for (;;) {
-    const batch = await source(page.next, count).catch((error) => {
+    const itemPage = await source(page.next, count).catch((error) => {
       if (count === 1 || !hasCode(error, "TOO_LARGE")) throw error;
     });
-    // A batch has a cursor only for its end. If it is too large for a reply or a page, a smaller one is read instead.
-    if (batch === undefined || (count > PAGE_ITEMS && batch.items.length > PAGE_ITEMS)) {
+    // A page has a cursor only for its end. If it is too large for a reply or a page, a smaller one is read instead.
+    if (itemPage === undefined || (count > PAGE_ITEMS && itemPage.items.length > PAGE_ITEMS)) {
       count = countMax = Math.ceil(count / 2);
       continue;
     }
-    const { items, searched, next } = batch;
+    const { items, searched, next } = itemPage;
     page = { items: [...page.items, ...items], searched: page.searched + searched, next };
     yield page;
     if (isComplete(page)) return;
@@ -49,7 +49,7 @@ export async function* fillPage<Item, Cursor>(
   }
 }
 
-export function isComplete({ items, next }: Batch<unknown, unknown>): boolean {
+export function isComplete({ items, next }: ItemPage<unknown, unknown>): boolean {
   return next === undefined || items.length >= PAGE_ITEMS;
 }
 

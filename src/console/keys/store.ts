@@ -5,7 +5,7 @@ import type { KeyExplanation, QuorumSettings } from "../../../protocol/messages.
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Api, hasCode, type Query } from "../api.ts";
 import { base64Of, bytesOf, isSame, type JsonBytes } from "../bytes.ts";
-import type { Batch } from "./search.ts";
+import type { ItemPage } from "./search.ts";
 
 export type Argument = string | number | Uint8Array;
 export type Explanation = SlotLocation & KeyExplanation;
@@ -40,7 +40,7 @@ export class Store {
     after: Uint8Array | undefined,
     count: number,
     matches: (listed: ListedKey) => boolean,
-  ): Promise<Batch<ListedKey, Uint8Array>> {
+  ): Promise<ItemPage<ListedKey, Uint8Array>> {
     const query = { ...this.#reading, prefix, after, limit: count + 1, keysOnly: 1, withTypes: 1 };
     const { body } = await this.#api.send("v1/keys", { query });
     const lines = fromUtf8(body).split("\n").slice(0, -1);
@@ -49,7 +49,7 @@ export class Store {
       return { key: bytesOf(key), type };
     });
     if (lines.length <= count) return { items: keys.filter(matches), searched: keys.length, next: undefined };
-    // The last key becomes a part of the next URL, so the batch ends with a key that fits there.
+    // The last key becomes a part of the next URL, so the page ends with a key that fits there.
     const searched = keys.findLastIndex(({ key }) => key.length <= URL_KEY_BYTES_MAX) + 1 || count;
     return { items: keys.slice(0, searched).filter(matches), searched, next: keys[searched - 1]!.key };
   }

@@ -4,7 +4,7 @@
  */
 
 /** In degrees. */
-export interface Position {
+export interface Coordinates {
   readonly longitude: number;
   readonly latitude: number;
 }
@@ -17,12 +17,12 @@ export const LATITUDE_MAX = 85.05112878;
 const BASE32 = "0123456789bcdefghjkmnpqrstuvwxyz";
 const TEXT_DIGITS = 10;
 
-export function scoreOfPosition({ longitude, latitude }: Position, latitudeMax = LATITUDE_MAX): number {
+export function scoreOfPosition({ longitude, latitude }: Coordinates, latitudeMax = LATITUDE_MAX): number {
   return interleave(cellOf(longitude, LONGITUDE_MAX, GRID_BITS), cellOf(latitude, latitudeMax, GRID_BITS));
 }
 
 /** The center of the score's cell. */
-export function positionOfScore(score: number): Position {
+export function positionOfScore(score: number): Coordinates {
   const low = score >>> 0;
   const high = Math.floor(Math.trunc(score) / 2 ** 32) >>> 0;
   return {
@@ -32,7 +32,7 @@ export function positionOfScore(score: number): Position {
 }
 
 /** The standard geohash, whose grid reaches the poles. As in Redis, its eleventh digit is always 0. */
-export function geohashText(position: Position): string {
+export function geohashText(position: Coordinates): string {
   const bits = scoreOfPosition(position, 90);
   let text = "";
   for (let i = 1; i <= TEXT_DIGITS; i++) text += BASE32[Math.floor(bits / 2 ** (2 * GRID_BITS - 5 * i)) % 32];

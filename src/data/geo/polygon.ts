@@ -1,5 +1,5 @@
 /** Polygons as Valkey treats them: the edges are straight lines on a map of longitudes and latitudes, and never cross the date line. */
-import { LATITUDE_MAX, LONGITUDE_MAX, type Position } from "./geohash.ts";
+import { type Coordinates, LATITUDE_MAX, LONGITUDE_MAX } from "./geohash.ts";
 
 export const RADIANS = Math.PI / 180;
 
@@ -12,7 +12,7 @@ export interface Bounds {
 }
 
 /** The point on the sphere above the average of the vertices. */
-export function centerOf(vertices: readonly Position[]): Position {
+export function centerOf(vertices: readonly Coordinates[]): Coordinates {
   let [x, y, z] = [0, 0, 0];
   for (const { longitude, latitude } of vertices) {
     x += Math.cos(latitude * RADIANS) * Math.cos(longitude * RADIANS);
@@ -22,7 +22,7 @@ export function centerOf(vertices: readonly Position[]): Position {
   return { longitude: Math.atan2(y, x) / RADIANS, latitude: Math.atan2(z, Math.hypot(x, y)) / RADIANS };
 }
 
-export function boundsOf(vertices: readonly Position[]): Bounds {
+export function boundsOf(vertices: readonly Coordinates[]): Bounds {
   let [west, east, south, north] = [LONGITUDE_MAX, -LONGITUDE_MAX, LATITUDE_MAX, -LATITUDE_MAX];
   for (const { longitude, latitude } of vertices) {
     [west, east] = [Math.min(west, longitude), Math.max(east, longitude)];
@@ -32,7 +32,7 @@ export function boundsOf(vertices: readonly Position[]): Bounds {
 }
 
 /** A position is inside if an odd number of edges cross its parallel to the east of it. */
-export function encloses(vertices: readonly Position[], { longitude, latitude }: Position): boolean {
+export function encloses(vertices: readonly Coordinates[], { longitude, latitude }: Coordinates): boolean {
   let crossings = 0;
   let from = vertices.at(-1)!;
   for (const to of vertices) {

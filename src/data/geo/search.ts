@@ -1,13 +1,13 @@
 /** Distances on a sphere, and the members of a sorted set that lie within an area. */
 import type { ScoredMember, SortedSet } from "../sorted-set.ts";
 import {
+  type Coordinates,
   cellOf,
   edgeOf,
   GRID_BITS,
   interleave,
   LATITUDE_MAX,
   LONGITUDE_MAX,
-  type Position,
   positionOfScore,
 } from "./geohash.ts";
 import { type Bounds, boundsOf, encloses, RADIANS } from "./polygon.ts";
@@ -16,7 +16,7 @@ import { type Bounds, boundsOf, encloses, RADIANS } from "./polygon.ts";
 export type Shape =
   | { readonly kind: "circle"; readonly radius: number }
   | { readonly kind: "box"; readonly width: number; readonly height: number }
-  | { readonly kind: "polygon"; readonly vertices: readonly Position[] };
+  | { readonly kind: "polygon"; readonly vertices: readonly Coordinates[] };
 
 export interface Match extends ScoredMember {
   /** From the center, in meters. */
@@ -41,7 +41,7 @@ const NEIGHBORHOOD = [
 /** Reads the cell of the center and up to eight neighbors. Yields `undefined` for each of their members that lies outside of the shape. */
 export function* searchArea(
   set: SortedSet,
-  center: Position,
+  center: Coordinates,
   shape: Shape,
 ): Generator<Match | undefined, void> {
   const { bits, cells } = cellsAround(center, shape);
@@ -57,7 +57,7 @@ export function* searchArea(
 }
 
 /** The haversine formula. Returns meters. */
-export function distanceBetween(a: Position, b: Position): number {
+export function distanceBetween(a: Coordinates, b: Coordinates): number {
   const across = Math.sin((b.longitude * RADIANS - a.longitude * RADIANS) / 2);
   if (across === 0) return meridianDistance(a, b);
   const from = a.latitude * RADIANS;
@@ -67,11 +67,11 @@ export function distanceBetween(a: Position, b: Position): number {
   return 2 * EARTH_RADIUS_METERS * Math.asin(Math.sqrt(Math.min(1, haversine)));
 }
 
-function meridianDistance(a: Position, b: Position): number {
+function meridianDistance(a: Coordinates, b: Coordinates): number {
   return EARTH_RADIUS_METERS * Math.abs(b.latitude * RADIANS - a.latitude * RADIANS);
 }
 
-function distanceWithin(center: Position, shape: Shape, position: Position): number | undefined {
+function distanceWithin(center: Coordinates, shape: Shape, position: Coordinates): number | undefined {
   if (shape.kind === "circle") {
     const distance = distanceBetween(center, position);
     return distance <= shape.radius ? distance : undefined;
@@ -86,7 +86,7 @@ function distanceWithin(center: Position, shape: Shape, position: Position): num
 }
 
 /** The cells that cover the shape, in a grid with 2^`bits` rows whose cells are about as large as the shape. */
-function cellsAround(center: Position, shape: Shape): { bits: number; cells: Set<number> } {
+function cellsAround(center: Coordinates, shape: Shape): { bits: number; cells: Set<number> } {
   const { west, east, south, north, radius } = extentOf(center, shape);
   // The center of a polygon may lie closer to a pole than the grid reaches.
   const latitude = Math.max(-LATITUDE_MAX, Math.min(LATITUDE_MAX, center.latitude));
@@ -109,7 +109,7 @@ function cellsAround(center: Position, shape: Shape): { bits: number; cells: Set
 }
 
 /** `radius`: the distance from the center to the farthest point of the shape, in meters. */
-function extentOf(center: Position, shape: Shape): Bounds & { readonly radius: number } {
+function extentOf(center: Coordinates, shape: Shape): Bounds & { readonly radius: number } {
   if (shape.kind === "polygon") {
     const bounds = boundsOf(shape.vertices);
     const distances = [bounds.west, bounds.east].flatMap((longitude) =>

@@ -21,9 +21,9 @@ const NUMBER_AT = LENGTH_AT + 6;
 const STATE_BYTES = NUMBER_AT + 6;
 const NEW_STATE = new Uint8Array(STATE_BYTES);
 
-/** Approximate trimming removes whole batches, which are about as large as the nodes of a stream in Redis. */
-const BATCH_ENTRIES_MAX = 100;
-const BATCH_BYTES_MAX = 4096;
+/** Approximate trimming removes whole nodes, as in Redis. A node here is only a run of entries of about the same size. */
+const NODE_ENTRIES_MAX = 100;
+const NODE_BYTES_MAX = 4096;
 /** `bytes` assumes pages that are three quarters full, but appending fills them. */
 const FULL_PAGE_FACTOR = 4 / 3;
 /** An entry takes about this much more in the tree than in a node of Redis, which stores ids as differences and field names once. */
@@ -111,29 +111,29 @@ export class Stream {
 
   /** How many of the `excess` oldest entries approximate trimming removes, if it may remove at most `limit`. */
   approximateCount(excess: number, limit: number): number {
-    const count = this.#wholeBatches(Math.min(excess, limit));
-    // Batches are estimated from the average entry. If that made them longer than `limit`, the stream would never be trimmed.
-    return count === 0 && excess > limit && this.#fillsBatch(limit + 1) ? limit : count;
+    const count = this.#wholeNodes(Math.min(excess, limit));
+    // Nodes are estimated from the average entry. If that made them longer than `limit`, the stream would never be trimmed.
+    return count === 0 && excess > limit && this.#fillsNode(limit + 1) ? limit : count;
   }
 
-  /** Whether the `count` oldest entries are too large for one batch. */
-  #fillsBatch(count: number): boolean {
+  /** Whether the `count` oldest entries are too large for one node. */
+  #fillsNode(count: number): boolean {
     const { from } = this.span;
     let bytes = 0;
-    for (const cursor = this.tree.range(from, from + count); bytes < BATCH_BYTES_MAX && cursor.next(); )
+    for (const cursor = this.tree.range(from, from + count); bytes < NODE_BYTES_MAX && cursor.next(); )
       bytes += NODE_ENTRY_BYTES_MAX + cursor.value().length;
-    return bytes >= BATCH_BYTES_MAX;
+    return bytes >= NODE_BYTES_MAX;
   }
 
-  /** Rounds a number of the oldest entries down to the end of a batch. */
-  #wholeBatches(count: number): number {
+  /** Rounds a number of the oldest entries down to the end of a node. */
+  #wholeNodes(count: number): number {
     if (count === this.#length) return count;
     const entryBytes = (FULL_PAGE_FACTOR * this.bytes) / this.tree.size - TREE_EXCESS_BYTES;
-    const fitting = Math.ceil(BATCH_BYTES_MAX / Math.max(1, entryBytes));
-    if (fitting < BATCH_ENTRIES_MAX) return count - (count % fitting);
-    // Full batches are counted from the first entry ever added. An estimate varies, so it gives no such fixed boundaries.
+    const fitting = Math.ceil(NODE_BYTES_MAX / Math.max(1, entryBytes));
+    if (fitting < NODE_ENTRIES_MAX) return count - (count % fitting);
+    // Full nodes are counted from the first entry ever added. An estimate varies, so it gives no such fixed boundaries.
     const position = this.entriesAdded - this.#length + count;
-    return Math.max(0, count - (position % BATCH_ENTRIES_MAX));
+    return Math.max(0, count - (position % NODE_ENTRIES_MAX));
   }
 
   /** Six bytes that identify a new group or consumer in the keys of the tree. */

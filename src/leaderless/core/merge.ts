@@ -4,12 +4,12 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { mergeCounters } from "./counter.ts";
-import type { CounterRecord, QuorumRecord, RegisterRecord, SiblingsRecord } from "./record.ts";
+import type { CounterRecord, LeaderlessRecord, RegisterRecord, SiblingsRecord } from "./record.ts";
 import { mergeSiblings } from "./siblings.ts";
 import { compareDots } from "./version.ts";
 
 /** The record that has seen what either of two records of a key has. */
-export function merge(a: QuorumRecord, b: QuorumRecord): QuorumRecord {
+export function merge(a: LeaderlessRecord, b: LeaderlessRecord): LeaderlessRecord {
   assert(a.kind === b.kind, `a ${a.kind} and a ${b.kind} record of one key`);
   if (a.kind === "register") return mergeRegisters(a, b as RegisterRecord);
   return a.kind === "siblings" ? mergeSiblings(a, b as SiblingsRecord) : mergeCounters(a, b as CounterRecord);

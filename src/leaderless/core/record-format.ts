@@ -15,8 +15,8 @@ import { merge } from "./merge.ts";
 import {
   type CounterPart,
   deadFrom,
+  type LeaderlessRecord,
   latestOf,
-  type QuorumRecord,
   type RegisterRecord,
   type Sibling,
 } from "./record.ts";
@@ -41,7 +41,7 @@ const NATIVE_HASH_BYTES = 1024;
 const HIGH_SEED = 0x5bd1_e995;
 
 /** The bytes of a record. Owned by the caller. */
-export function encodeRecord(record: QuorumRecord): Uint8Array {
+export function encodeRecord(record: LeaderlessRecord): Uint8Array {
   const writer = new RecordWriter(new Uint8Array(sizeOf(record)));
   switch (record.kind) {
     case "register": {
@@ -86,7 +86,7 @@ export function encodeRecord(record: QuorumRecord): Uint8Array {
   return writer.bytes;
 }
 
-function sizeOf(record: QuorumRecord): number {
+function sizeOf(record: LeaderlessRecord): number {
   switch (record.kind) {
     case "register":
       return (
@@ -107,10 +107,10 @@ function sizeOf(record: QuorumRecord): number {
 }
 
 /** The record that `bytes` hold; its values are views of them. Throws `ProtocolError` (BAD_REQUEST). */
-export function decodeRecord(bytes: Uint8Array): QuorumRecord {
+export function decodeRecord(bytes: Uint8Array): LeaderlessRecord {
   const reader = new RecordReader(bytes);
   const first = reader.u8();
-  let record: QuorumRecord;
+  let record: LeaderlessRecord;
   switch (first & KIND_MASK) {
     case KINDS.register:
       record = decodeRegister(reader, first);

@@ -4,7 +4,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
 import { deleteCounter, increment, NO_COUNTER, totalOf } from "./counter.ts";
 import { merge } from "./merge.ts";
-import { type CounterRecord, deadFrom, type QuorumRecord, type SiblingsRecord } from "./record.ts";
+import { type CounterRecord, deadFrom, type LeaderlessRecord, type SiblingsRecord } from "./record.ts";
 import { decodeRecord, encodeRecord, mergeEncoded, REGISTER_HEADER_BYTES } from "./record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./siblings.ts";
 import { actor, type Stamp, stampAt, type VersionVector } from "./version.ts";
@@ -13,7 +13,7 @@ const ACTORS = [actor(11), actor(22), actor(33)];
 const stamp = (value: number) => value as Stamp;
 
 /** A random register, with few stamps and actors, so that ties occur. A dot stands for one change, so the rest follows from it. */
-function anyRegister(random: Random): QuorumRecord {
+function anyRegister(random: Random): LeaderlessRecord {
   const at = 1 + random.below(6);
   const by = ACTORS[random.below(3)]!;
   const value = (at + by) % 4 === 0 ? undefined : utf8(`${at} by ${by}`);
@@ -33,7 +33,7 @@ describe("three replicas that exchange their records in any order", () => {
   const seed = testSeed("record");
 
   /** Runs random changes and exchanges, then has all replicas exchange everything. */
-  function converge<T extends QuorumRecord>(
+  function converge<T extends LeaderlessRecord>(
     random: Random,
     empty: T,
     change: (record: T, replica: number, at: Stamp) => T,
@@ -125,7 +125,7 @@ test("a counter that one replica has forgotten starts again at 0", () => {
 
 test("a value with a deadline is dead from then on, whichever came last", () => {
   const [a, b] = ACTORS as [(typeof ACTORS)[0], (typeof ACTORS)[0]];
-  const written: QuorumRecord = {
+  const written: LeaderlessRecord = {
     kind: "register",
     stamp: stampAt(10),
     actor: a,
@@ -133,15 +133,18 @@ test("a value with a deadline is dead from then on, whichever came last", () => 
     expiresAt: 20,
   };
   expect(deadFrom(written)).toBe(stampAt(20));
-  const extended: QuorumRecord = { ...written, deadline: { actor: b, stamp: stampAt(15), expiresAt: 90 } };
+  const extended: LeaderlessRecord = {
+    ...written,
+    deadline: { actor: b, stamp: stampAt(15), expiresAt: 90 },
+  };
   expect(deadFrom(merge(written, extended))).toBe(stampAt(90));
-  const later: QuorumRecord = { ...written, stamp: stampAt(16), value: utf8("w"), expiresAt: 0 };
+  const later: LeaderlessRecord = { ...written, stamp: stampAt(16), value: utf8("w"), expiresAt: 0 };
   expect(merge(extended, later)).toEqual(later);
 });
 
 describe("as bytes", () => {
   const [a, b] = ACTORS as [(typeof ACTORS)[0], (typeof ACTORS)[0]];
-  const records: QuorumRecord[] = [
+  const records: LeaderlessRecord[] = [
     { kind: "register", stamp: stampAt(4_000_000_000_000), actor: a, value: utf8("v"), expiresAt: 0 },
     {
       kind: "register",

@@ -58,7 +58,7 @@ export interface CounterRecord {
   readonly parts: readonly CounterPart[];
 }
 
-export type QuorumRecord = RegisterRecord | SiblingsRecord | CounterRecord;
+export type LeaderlessRecord = RegisterRecord | SiblingsRecord | CounterRecord;
 
 /** When a register's value is gone; 0 for never. */
 export function expiryOf(record: RegisterRecord): number {
@@ -66,14 +66,14 @@ export function expiryOf(record: RegisterRecord): number {
 }
 
 /** The stamp of the newest change in a record. */
-export function latestOf(record: QuorumRecord): Stamp {
+export function latestOf(record: LeaderlessRecord): Stamp {
   return record.kind === "register" ? (record.deadline ?? record).stamp : record.latest;
 }
 
 /**
  * From when on a record holds nothing that can be read, if nothing changes: a deletion since it was made, a value since it expires. `undefined` if never.
  */
-export function deadFrom(record: QuorumRecord): Stamp | undefined {
+export function deadFrom(record: LeaderlessRecord): Stamp | undefined {
   switch (record.kind) {
     case "register":
       return record.value === undefined ? record.stamp : expiryStamp(record.deadline ?? record);

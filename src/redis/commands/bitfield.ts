@@ -22,7 +22,7 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     summary: "Reads, sets and increments integers of any width within a value.",
     syntax:
       "key [(GET encoding offset:integer | ([OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset:integer value:integer | INCRBY encoding offset:integer increment:integer))) ...]",
-    execute: (transaction, args, reply) => run(transaction, stepsOf(args), args[1]!, reply),
+    execute: (transaction, args, reply) => run(transaction, subcommandsOf(args), args[1]!, reply),
   },
   {
     name: "bitfield_ro",
@@ -32,11 +32,11 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     summary: "Reads integers of any width within a value.",
     syntax: "key [(GET encoding offset:integer) +...]",
     execute: (transaction, args, reply) => {
-      const steps = stepsOf(args);
-      if (steps.some(({ name }) => name !== "GET")) {
+      const subcommands = subcommandsOf(args);
+      if (subcommands.some(({ name }) => name !== "GET")) {
         throw new CommandError("ERR BITFIELD_RO only supports the GET subcommand");
       }
-      run(transaction, steps, args[1]!, reply);
+      run(transaction, subcommands, args[1]!, reply);
     },
   },
 ];
@@ -44,7 +44,7 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
 /** The bytes that a command has written, by their offset. */
 type Changes = Map<number, number>;
 
-interface Step {
+interface Subcommand {
   readonly name: "GET" | "SET" | "INCRBY";
   readonly isSigned: boolean;
   readonly bits: number;
@@ -53,8 +53,8 @@ interface Step {
   readonly overflow: string;
 }
 
-function stepsOf(args: Arguments): Step[] {
-  const steps: Step[] = [];
+function subcommandsOf(args: Arguments): Subcommand[] {
+  const subcommands: Subcommand[] = [];
   let overflow = "WRAP";
   for (let i = 2; i < args.length; ) {
     const name = optionName(args[i]!);
@@ -73,10 +73,10 @@ function stepsOf(args: Arguments): Step[] {
     const offset = offsetOf(args[i + 2]!, bits);
     const operand = isGet ? 0n : parseInt64(args[i + 3]!);
     if (operand === undefined) throw new CommandError(NOT_AN_INTEGER);
-    steps.push({ name: name as Step["name"], isSigned, bits, offset, operand, overflow });
+    subcommands.push({ name: name as Subcommand["name"], isSigned, bits, offset, operand, overflow });
     i += isGet ? 3 : 4;
   }
-  return steps;
+  return subcommands;
 }
 
 function encodingOf(argument: Uint8Array): { readonly isSigned: boolean; readonly bits: number } {
@@ -98,17 +98,22 @@ function offsetOf(argument: Uint8Array, bits: number): number {
   return offset;
 }
 
-function run(transaction: Transaction, steps: readonly Step[], key: Uint8Array, reply: Reply): void {
+function run(
+  transaction: Transaction,
+  subcommands: readonly Subcommand[],
+  key: Uint8Array,
+  reply: Reply,
+): void {
   const old = getString(transaction, key) ?? new Uint8Array(0);
-  const writes = steps.filter(({ name }) => name !== "GET");
+  const writes = subcommands.filter(({ name }) => name !== "GET");
   let length = old.length;
   for (const { offset, bits } of writes) length = Math.max(length, Math.floor((offset + bits - 1) / 8) + 1);
   checkLength(length);
   const changes: Changes = new Map();
   // As in Redis, the value grows even if every write overflows.
   if (length > old.length) changes.set(length - 1, 0);
-  reply.arrayHeader(steps.length);
-  for (const { name, isSigned, bits, offset, operand, overflow } of steps) {
+  reply.arrayHeader(subcommands.length);
+  for (const { name, isSigned, bits, offset, operand, overflow } of subcommands) {
     const before = read(old, changes, offset, bits, isSigned);
     if (name === "GET") {
       reply.integer(before);

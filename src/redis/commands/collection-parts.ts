@@ -1,12 +1,12 @@
 /** What the commands of several collection types share. */
-import type { ScanStep } from "../../data/hashed-keys.ts";
+import type { ScanRange } from "../../data/hashed-keys.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { globMatches } from "../../lib/glob.ts";
 import type { Random } from "../../lib/prng.ts";
 import { type Arguments, integer, optionName, parseCount } from "../arguments.ts";
-import type { CommandCategory, CommandRow, Steps } from "../command.ts";
+import type { CommandCategory, CommandRow, Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import type { Reply } from "../reply.ts";
 
@@ -39,7 +39,7 @@ export function collectionCommands(
 }
 
 /** Calls `write` for each item of a cursor. */
-export function* writeEach(cursor: Cursor, write: () => void): Steps {
+export function* writeEach(cursor: Cursor, write: () => void): Resumable {
   while (cursor.next()) yield write();
 }
 
@@ -106,7 +106,7 @@ export function* pickRanks(random: Random, count: number, size: number): Generat
 
 /** A collection as HSCAN, SSCAN and ZSCAN see it. */
 export interface Scannable {
-  scan(cursor: number, count: number): ScanStep;
+  scan(cursor: number, count: number): ScanRange;
   range(from: number, to: number): Cursor;
   fieldOf(cursor: Cursor): Uint8Array;
 }
@@ -118,7 +118,7 @@ export function* scanCollection(
   reply: Reply,
   open: () => Scannable | undefined,
   valueAt?: (cursor: Cursor) => Uint8Array,
-): Steps {
+): Resumable {
   const text = fromUtf8(args[2]!);
   if (!/^[+-]?\d{1,20}$/.test(text) || Math.abs(Number(text)) > 2 ** 64)
     throw new CommandError("ERR invalid cursor");

@@ -44,7 +44,7 @@ const IN = internalCommand({
   },
 });
 
-export function findCopyStep(name: Uint8Array): Command | undefined {
+export function findCopyCommand(name: Uint8Array): Command | undefined {
   if (equalBytes(name, COPY_OUT)) return OUT;
   return equalBytes(name, COPY_IN) ? IN : undefined;
 }

@@ -1,7 +1,7 @@
 import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
-import type { CommandRow, Steps } from "../command.ts";
+import type { CommandRow, Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -36,7 +36,12 @@ export const RESTORE: CommandRow = {
 
 export const DUMP_COMMANDS: readonly CommandRow[] = [DUMP, RESTORE];
 
-export function* dump(transaction: Transaction, key: Uint8Array, reply: Reply, version: RdbVersion): Steps {
+export function* dump(
+  transaction: Transaction,
+  key: Uint8Array,
+  reply: Reply,
+  version: RdbVersion,
+): Resumable {
   const value = loadValue(transaction, key);
   if (value === undefined) reply.nullBulk();
   else reply.bulk(yield* encodePayload(value, version));

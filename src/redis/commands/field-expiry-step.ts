@@ -19,6 +19,6 @@ const STEP = internalCommand({
   },
 });
 
-export function findFieldExpiryStep(name: Uint8Array): Command | undefined {
+export function findFieldExpiryCommand(name: Uint8Array): Command | undefined {
   return equalBytes(HAS_EXPIRING_FIELDS, name) ? STEP : undefined;
 }

@@ -4,7 +4,7 @@ import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
 import { createHash, type Hash, openHash, validateExpiringField } from "../../data/hash.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Arguments } from "../arguments.ts";
-import type { Execute, Steps } from "../command.ts";
+import type { Execute, Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -128,7 +128,7 @@ function expiring(name: string, unit: Unit, time: string, summary: string): Coll
 function reporting(name: string, unit: Unit, summary: string): CollectionRow {
   const isRelative = unit === "EX" || unit === "PX";
   const unitMs = unit === "EX" || unit === "EXAT" ? 1000 : 1;
-  function* execute(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+  function* execute(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
     const { nowMs, wallMs } = transaction;
     const hash = openHash(transaction, args[1]!);
     const fields = parseFields(args);
@@ -176,7 +176,7 @@ function getAndExpire(
   args: Arguments,
   reply: Reply,
   environment: Environment,
-): Steps {
+): Resumable {
   const hash = openHash(transaction, args[1]!);
   const { change, items } = parseFieldOptions(args, "hgetex", transaction.wallMs);
   return getAndChange(transaction, hash, items, newDeadline(transaction, change, items, environment), reply);
@@ -189,7 +189,7 @@ function* getAndChange(
   fields: Arguments,
   deadline: number | undefined,
   reply: Reply,
-): Steps {
+): Resumable {
   let isChanged = false;
   reply.arrayHeader(fields.length);
   for (const field of fields) {

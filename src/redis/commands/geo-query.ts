@@ -1,5 +1,5 @@
 /** The arguments of GEOSEARCH and of the deprecated commands that it replaces. */
-import type { Position } from "../../data/geo/geohash.ts";
+import type { Coordinates } from "../../data/geo/geohash.ts";
 import { centerOf } from "../../data/geo/polygon.ts";
 import type { Shape } from "../../data/geo/search.ts";
 import type { SortedSet } from "../../data/sorted-set.ts";
@@ -16,7 +16,7 @@ export interface GeoForm {
 
 export interface GeoQuery {
   /** These two may be missing only if the sorted set is. */
-  center?: Position | undefined;
+  center?: Coordinates | undefined;
   shape?: Shape;
   /** In meters. */
   unit: number;
@@ -108,7 +108,7 @@ function validate(query: GeoQuery, name: Uint8Array, isSearch: boolean, hasOrigi
     throw new CommandError("ERR the ANY argument requires COUNT argument");
 }
 
-function centerAt(set: SortedSet | undefined, member: Uint8Array): Position | undefined {
+function centerAt(set: SortedSet | undefined, member: Uint8Array): Coordinates | undefined {
   const center = positionOf(set, member);
   if (set !== undefined && center === undefined)
     throw new CommandError("ERR could not decode requested zset member");

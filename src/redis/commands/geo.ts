@@ -1,9 +1,9 @@
 /** The commands on single positions of a sorted set, and the arguments and replies that searches share with them. */
 import {
+  type Coordinates,
   geohashText,
   LATITUDE_MAX,
   LONGITUDE_MAX,
-  type Position,
   positionOfScore,
   scoreOfPosition,
 } from "../../data/geo/geohash.ts";
@@ -68,12 +68,12 @@ export const GEO_COMMANDS = collectionCommands("geo", "geo", [
   ),
 ]);
 
-export function positionOf(set: SortedSet | undefined, member: Uint8Array): Position | undefined {
+export function positionOf(set: SortedSet | undefined, member: Uint8Array): Coordinates | undefined {
   const score = set?.scoreOf(member);
   return score === undefined ? undefined : positionOfScore(score);
 }
 
-export function parsePosition(first: Uint8Array, second: Uint8Array): Position {
+export function parsePosition(first: Uint8Array, second: Uint8Array): Coordinates {
   const longitude = double(first);
   const latitude = double(second);
   if (Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX)
@@ -96,7 +96,7 @@ export function writeDistance(reply: Reply, distance: number): void {
 }
 
 /** Redis prints coordinates with 17 decimals, and not with the fewest that identify them. */
-export function writePosition(reply: Reply, { longitude, latitude }: Position): void {
+export function writePosition(reply: Reply, { longitude, latitude }: Coordinates): void {
   reply.arrayHeader(2);
   for (const degrees of [longitude, latitude])
     reply.double(degrees, degrees.toFixed(17).replace(/\.?0+$/, ""));
@@ -105,7 +105,7 @@ export function writePosition(reply: Reply, { longitude, latitude }: Position): 
 function lookup(
   name: string,
   summary: string,
-  write: (reply: Reply, position: Position | undefined) => void,
+  write: (reply: Reply, position: Coordinates | undefined) => void,
 ): CollectionRow {
   return {
     name,

@@ -3,7 +3,7 @@ import { formatInt64, isInt64, parseInt64 } from "../../data/integer.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import type { Execute, Steps } from "../command.ts";
+import type { Execute, Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, NOT_AN_INTEGER, OVERFLOW, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -263,7 +263,7 @@ function* randomFields(
   args: Arguments,
   reply: Reply,
   { node }: Environment,
-): Steps {
+): Resumable {
   const count = args.length === 2 ? undefined : parsePickCount(args[2]!);
   const withValues = args.length === 4 && optionName(args[3]!) === "WITHVALUES";
   if (args.length > 3 && !withValues) throw new CommandError(SYNTAX_ERROR);

@@ -12,7 +12,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { type Blocking, firstReadyKey, parseTimeout } from "../blocking.ts";
-import type { Execute, Steps } from "../command.ts";
+import type { Execute, Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { keyAt, keysCountedAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -162,7 +162,7 @@ function popOne(list: Collection, end: ListEnd, reply: Reply): void {
   list.save(POP_EVENTS[end]);
 }
 
-function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Reply): Steps {
+function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Reply): Resumable {
   const { size } = list.tree;
   const count = Math.min(countMax, size);
   reply.arrayHeader(count);

@@ -13,7 +13,7 @@ import {
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { type Reply, writeValue } from "../reply.ts";
@@ -189,7 +189,7 @@ function trim(transaction: Transaction, args: Arguments, reply: Reply): void {
   reply.simple("OK");
 }
 
-function* insert(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* insert(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const side = ["BEFORE", "AFTER"].indexOf(optionName(args[2]!));
   if (side < 0) throw new CommandError(SYNTAX_ERROR);
   const list = openList(transaction, args[1]!);
@@ -201,7 +201,7 @@ function* insert(transaction: Transaction, args: Arguments, reply: Reply): Steps
   reply.integer(list.tree.size);
 }
 
-function* remove(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* remove(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const count = integer(args[2]!);
   const list = openList(transaction, args[1]!);
   if (list === undefined) return reply.integer(0);
@@ -211,7 +211,7 @@ function* remove(transaction: Transaction, args: Arguments, reply: Reply): Steps
   reply.integer(ranks.length);
 }
 
-function* findPositions(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* findPositions(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   let rank = 1;
   let count: number | undefined;
   let lengthMax = 0;

@@ -13,7 +13,7 @@ import { sharedOpener } from "../../data/shared-opener.ts";
 import { type ScoredOperation, subtractScored, uniteScored } from "../../data/sorted-set-operations.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysCountedAt, keysFrom } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -107,7 +107,7 @@ function openSets(transaction: Transaction, keys: Arguments): (FieldMap | undefi
   return [first, ...new Set(others)];
 }
 
-function* countCommon(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* countCommon(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const end = 2 + integerFrom(1, args[1]!, "ERR numkeys should be greater than 0");
   if (end > args.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
   let limit = 0;

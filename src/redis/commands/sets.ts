@@ -3,7 +3,7 @@ import { addMember, createSet, openSet } from "../../data/set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -166,7 +166,7 @@ function move(transaction: Transaction, from: Uint8Array, to: Uint8Array, member
   return true;
 }
 
-function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }: Environment): Steps {
+function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }: Environment): Resumable {
   if (args.length > 3) throw new CommandError(SYNTAX_ERROR);
   const count = args.length === 2 ? undefined : integerFrom(0, args[2]!, NOT_POSITIVE);
   const set = openSet(transaction, args[1]!);

@@ -85,7 +85,7 @@ function operation(
           ...options,
           "WITHSCORES",
         ]);
-        // A heap sorts in short steps, between which the command can pause.
+        // A heap sorts in time slices, between which the command can pause.
         const heap = new Heap<NamedScore>((a, b) => a.score - b.score || (a.name < b.name ? -1 : 1));
         for (const entry of combine(operands, aggregate, transaction.work)) {
           if (entry !== undefined) transaction.work.hold(HELD_ITEM_BYTES + entry.member.length);

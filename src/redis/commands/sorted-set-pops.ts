@@ -1,7 +1,7 @@
 /** The commands that take the lowest or highest members of sorted sets, and their blocking forms. */
 import { openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
 import { firstReadyKey, parseTimeout } from "../blocking.ts";
-import type { Execute, Steps } from "../command.ts";
+import type { Execute, Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysCountedAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -97,7 +97,13 @@ function multiPop(blocks: boolean): Execute {
   };
 }
 
-function* popSeveral(set: SortedSet, end: End, countMax: number, reply: Reply, layout: ScoreLayout): Steps {
+function* popSeveral(
+  set: SortedSet,
+  end: End,
+  countMax: number,
+  reply: Reply,
+  layout: ScoreLayout,
+): Resumable {
   const count = Math.min(countMax, set.size);
   const from = end === "min" ? 0 : set.size - count;
   yield* writeEntries(reply, count, set.entries(from, from + count, end === "max"), layout);

@@ -1,5 +1,5 @@
 import type { ScoredMember } from "../../data/sorted-set.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import type { Reply } from "../reply.ts";
 
 /** `flat`: each score follows its member. `paired`: each member is an array with its score. */
@@ -17,7 +17,7 @@ export function* writeEntries(
   count: number,
   entries: Iterable<ScoredMember>,
   layout: ScoreLayout,
-): Steps {
+): Resumable {
   reply.arrayHeader(layout === "flat" ? 2 * count : count);
   for (const { member, score } of entries) {
     if (layout === "paired") reply.arrayHeader(2);

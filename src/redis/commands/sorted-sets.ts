@@ -10,7 +10,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { formatDouble } from "../../lib/format-number.ts";
 import { type Arguments, optionName, parseDouble } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -225,7 +225,7 @@ function* randomMembers(
   args: Arguments,
   reply: Reply,
   { node }: Environment,
-): Steps {
+): Resumable {
   const count = args.length === 2 ? undefined : parsePickCount(args[2]!);
   const withScores = args.length === 4 && optionName(args[3]!) === "WITHSCORES";
   if (args.length > 3 && !withScores) throw new CommandError(SYNTAX_ERROR);

@@ -8,7 +8,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { PAGE_LIMITS } from "../../data/tree/balance.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import { type Arguments, integer, optionName, shownText } from "../arguments.ts";
-import type { CommandRow, Steps } from "../command.ts";
+import type { CommandRow, Resumable } from "../command.ts";
 import { CommandError, wrongSubcommand } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -73,7 +73,7 @@ export const XINFO: CommandRow = {
   subcommands: SUBCOMMANDS,
 };
 
-function* describeGroups(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* describeGroups(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const stream = existingStream(transaction, args[2]!);
   reply.arrayHeader(Group.count(stream));
   for (const group of Group.all(stream)) {
@@ -82,7 +82,7 @@ function* describeGroups(transaction: Transaction, args: Arguments, reply: Reply
   }
 }
 
-function* describeConsumers(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* describeConsumers(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const group = groupIn(existingStream(transaction, args[2]!), args[2]!, args[3]!);
   const since = (timeMs: number): number => (timeMs < 0 ? -1 : Math.max(0, transaction.wallMs - timeMs));
   reply.arrayHeader(group.consumerCount);
@@ -115,7 +115,7 @@ function parseFull(args: Arguments): number {
   return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
 }
 
-function* describeFully(reply: Reply, stream: Stream, count: number): Steps {
+function* describeFully(reply: Reply, stream: Stream, count: number): Resumable {
   writeMap(reply, propertiesOf(stream), 2);
   reply.text("entries");
   yield* writeEntries(reply, stream, stream.entries.between(MIN_ID, MAX_ID, count));
@@ -137,7 +137,7 @@ function* describeFully(reply: Reply, stream: Stream, count: number): Steps {
   }
 }
 
-function* describeConsumer(reply: Reply, group: Group, consumer: Consumer, count: number): Steps {
+function* describeConsumer(reply: Reply, group: Group, consumer: Consumer, count: number): Resumable {
   const { name, seenMs, activeMs } = consumer;
   const owned = group.pendingOf(consumer);
   yield writeMap(reply, { name, "seen-time": seenMs, "active-time": activeMs, "pel-count": owned.size }, 1);
@@ -155,7 +155,7 @@ function* writePending(
   section: Section,
   count: number,
   write: (id: StreamId, cursor: Cursor) => void,
-): Steps {
+): Resumable {
   const span = section.between(MIN_ID, MAX_ID, count);
   reply.text("pending");
   reply.arrayHeader(span.to - span.from);

@@ -6,7 +6,7 @@ import type { Span } from "../../data/stream/section.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { shownText } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import { CommandError, NO_SUCH_KEY } from "../errors.ts";
 import { type Reply, writeItems } from "../reply.ts";
 
@@ -126,7 +126,7 @@ export function writeEntry(reply: Reply, id: StreamId, fields: Uint8Array | unde
   else writeItems(reply, decodeFields(fields));
 }
 
-export function* writeEntries(reply: Reply, { entries }: Stream, span: Span, isReverse = false): Steps {
+export function* writeEntries(reply: Reply, { entries }: Stream, span: Span, isReverse = false): Resumable {
   reply.arrayHeader(span.to - span.from);
   for (const cursor = entries.range(span, isReverse); cursor.next(); )
     yield writeEntry(reply, entries.keyOf(cursor), cursor.value());

@@ -3,7 +3,7 @@ import { decodePending, type Group, type Pending } from "../../data/stream/group
 import type { StreamId } from "../../data/stream/id.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -41,7 +41,7 @@ export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
   },
 ]);
 
-function* summarize(group: Group, reply: Reply): Steps {
+function* summarize(group: Group, reply: Reply): Resumable {
   const { from, to } = group.pending.all();
   reply.arrayHeader(4);
   reply.integer(to - from);
@@ -64,7 +64,7 @@ function* summarize(group: Group, reply: Reply): Steps {
   }
 }
 
-function* list(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+function* list(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   if (args.length < 6 || args.length > 9) throw new CommandError(SYNTAX_ERROR);
   const hasIdle = optionName(args[3]!) === "IDLE";
   const idleMsMin = hasIdle ? integer(args[4]!) : 0;

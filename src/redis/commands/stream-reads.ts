@@ -12,7 +12,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { Consumer as WaitingConsumer } from "../blocking.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError } from "../errors.ts";
 import type { KeySpec } from "../key-specs.ts";
@@ -79,7 +79,7 @@ function hasBlockOption(args: Arguments): boolean {
   return args.some((argument) => argument.length === 5 && optionName(argument) === "BLOCK");
 }
 
-function* read(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): Steps {
+function* read(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): Resumable {
   const { keys, ids, count, timeoutMs } = parseReadOptions(args, false);
   const found: { key: Uint8Array; stream: Stream; span: Span }[] = [];
   const open = sharedOpener(transaction.work, keys.length, (key) =>

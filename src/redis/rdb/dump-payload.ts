@@ -15,7 +15,7 @@ export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 const VERSION_MAX = 99;
 const FIRST_VALKEY_VERSION = 80;
 export const FOOTER_BYTES = 10;
-const CHECKSUM_STEP_BYTES = 2048;
+const CHECKSUM_SLICE_BYTES = 2048;
 
 /** The result of the generator is the payload. It has a later version if the value needs one. */
 export function* encodePayload(value: RdbValue, version: RdbVersion = 10): Generator<void, Uint8Array> {
@@ -60,17 +60,17 @@ export function withFooter(writeBody: (writer: ByteWriter) => void, version = 10
   return resultOf(finishPayload(writer, version));
 }
 
-export function resultOf<Result>(steps: Generator<void, Result>): Result {
-  let step = steps.next();
-  while (!step.done) step = steps.next();
-  return step.value;
+export function resultOf<Result>(resumable: Generator<void, Result>): Result {
+  let next = resumable.next();
+  while (!next.done) next = resumable.next();
+  return next.value;
 }
 
 function* finishPayload(writer: ByteWriter, version: number): Generator<void, Uint8Array> {
   writeLittleEndian(writer, version, 2);
   let checksum = 0n;
-  for (let at = 0; at < writer.length; at += CHECKSUM_STEP_BYTES) {
-    checksum = crc64(writer.view(at, Math.min(writer.length, at + CHECKSUM_STEP_BYTES)), checksum);
+  for (let at = 0; at < writer.length; at += CHECKSUM_SLICE_BYTES) {
+    checksum = crc64(writer.view(at, Math.min(writer.length, at + CHECKSUM_SLICE_BYTES)), checksum);
     yield;
   }
   writeLittleEndian(writer, checksum, CHECKSUM_BYTES);

@@ -9,11 +9,11 @@ import { largestElement, openValue } from "./found-value.ts";
 import { malformed, RdbError } from "./value.ts";
 
 const FIRST_VERSION_WITH_CHECKSUM = 5;
-const STEP_BYTES = 256 * 1024;
+const SLICE_BYTES = 256 * 1024;
 /** A primary ends a transfer with 40 random digits, and `redis-cli --rdb -` passes them on. */
 const TRANSFER_MARK = /^[0-9a-f]{40}$/;
 
-/** Yields the bytes of each step; the usual check reads the file twice. Throws `RdbError` with the cause and, where it is known, the offset. */
+/** Yields the bytes of each slice; the usual check reads the file twice. Throws `RdbError` with the cause and, where it is known, the offset. */
 export function* checkFile(file: ReadableFile): Generator<number, void> {
   const size = file.size();
   const { source, header } = yield* walk(file, false);
@@ -47,7 +47,7 @@ function* walk(file: ReadableFile, decodes: boolean): Generator<number, RdbFileR
     } catch (error) {
       throw reader.located(error);
     }
-    if (reader.source.offset - reported < STEP_BYTES) continue;
+    if (reader.source.offset - reported < SLICE_BYTES) continue;
     yield reader.source.offset - reported;
     reported = reader.source.offset;
   }

@@ -7,7 +7,7 @@ export type ReadableFile = Pick<FileHandle, "read" | "size">;
 
 /** Small, because each key that a caller still holds keeps its window alive. */
 const WINDOW_BYTES = 16 * 1024;
-const CHECKSUM_STEP_BYTES = 256 * 1024;
+const CHECKSUM_SLICE_BYTES = 256 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
 /** A range of a file, read through a window. Each window is a new buffer, so earlier results stay valid. */
@@ -67,7 +67,7 @@ export class FileSource implements ByteSource {
 
 /** The checksum of the first `length` bytes of a file. Yields the number of bytes of each step. */
 export function* checksumOfFile(file: ReadableFile, length: number): Generator<number, bigint> {
-  const buffer = new Uint8Array(Math.min(CHECKSUM_STEP_BYTES, length));
+  const buffer = new Uint8Array(Math.min(CHECKSUM_SLICE_BYTES, length));
   let checksum = 0n;
   for (let at = 0; at < length; at += buffer.length) {
     const read = file.read(buffer, 0, Math.min(buffer.length, length - at), at);

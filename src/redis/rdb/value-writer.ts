@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 import { isDisputed } from "./listpack.ts";
 import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { encodeNode, halvesOf } from "./stream-node.ts";
@@ -21,7 +21,7 @@ const NODE_BYTES_MAX = 4096;
 type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
-export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Steps {
+export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Resumable {
   const type = typeByteOf(value, version);
   writer.u8(type);
   if (value.type === "string") return writeString(writer, value.bytes);
@@ -66,7 +66,7 @@ export class CollectionWriter {
     if (this.#hasDeadlines) writeLittleEndian(writer, 1, 8);
   }
 
-  *writeElements(writer: ByteWriter, part: RdbCollection): Steps {
+  *writeElements(writer: ByteWriter, part: RdbCollection): Resumable {
     switch (part.type) {
       case "list":
       case "set":
@@ -104,7 +104,7 @@ export class CollectionWriter {
   }
 
   /** Writes what follows the elements. */
-  *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Steps {
+  *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Resumable {
     if (lastPart.type !== "stream") return;
     const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
     writeCount(writer, this.#entries);
@@ -114,7 +114,7 @@ export class CollectionWriter {
     for (const group of groups) yield* writeGroup(writer, group, version);
   }
 
-  *#each<Element>(elements: Iterable<Element>, write: (element: Element) => void): Steps {
+  *#each<Element>(elements: Iterable<Element>, write: (element: Element) => void): Resumable {
     for (const element of elements) {
       write(element);
       this.count++;
@@ -127,7 +127,7 @@ function* writeCounted<Element>(
   writer: ByteWriter,
   elements: Iterable<Element>,
   write: (body: ByteWriter, element: Element) => void,
-): Steps {
+): Resumable {
   const body = new ByteWriter(64);
   let count = 0;
   for (const element of elements) {
@@ -154,7 +154,7 @@ function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
   if (node.length > 0) yield node;
 }
 
-function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Steps {
+function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Resumable {
   writeString(writer, group.name);
   writeId(writer, group.lastId);
   writeUint64(writer, BigInt(group.entriesRead));

@@ -16,7 +16,7 @@ import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
 import { type Arguments, hasArity } from "../arguments.ts";
 import type { Wait } from "../blocking.ts";
-import { type Command, keysIn, type Steps, subcommandError } from "../command.ts";
+import { type Command, keysIn, type Resumable, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
 import { NO_KEY } from "../key-specs.ts";
@@ -72,7 +72,7 @@ export class Execution implements Environment, ScriptCaller {
    * The remaining steps of a paused read. If this is set, `run` continues the read instead of starting the command. If the read pauses
    * again, `run` stores it here.
    */
-  paused: Steps | undefined;
+  paused: Resumable | undefined;
   /** Set for each step if the client tracks keys. */
   scriptKeys: ScriptKeyLog | undefined;
   /** The user whose permissions apply. `undefined`: everything is allowed. */
@@ -322,9 +322,9 @@ export class Execution implements Environment, ScriptCaller {
       if (command.row.touchesKeys) for (const key of keysIn(command, args)) this.#transaction.touch(key);
       if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
       else {
-        const steps = this.paused ?? execute(this.#transaction, args, reply, this);
+        const resumable = this.paused ?? execute(this.#transaction, args, reply, this);
         this.paused = undefined;
-        if (typeof steps === "object") this.#finish(steps, args);
+        if (typeof resumable === "object") this.#finish(resumable, args);
       }
       return undefined;
     } catch (error) {
@@ -336,15 +336,15 @@ export class Execution implements Environment, ScriptCaller {
     }
   }
 
-  #finish(steps: Steps, args: Arguments): void {
+  #finish(resumable: Resumable, args: Arguments): void {
     const { work, output } = this;
     const pauseBytes = this.#pauseBytes;
     const slice =
       pauseBytes === undefined ? undefined : sliceOf(args, pauseBytes, this.node.replyBytesMax, work);
-    while (!steps.next().done) {
+    while (!resumable.next().done) {
       work.charge();
       if (slice !== undefined && (output.length >= slice.bytes || work.elapsedMs >= slice.endMs)) {
-        this.paused = steps;
+        this.paused = resumable;
         return;
       }
     }

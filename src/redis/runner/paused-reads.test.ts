@@ -7,7 +7,7 @@ test("abandoned reads soon make room for new ones", () => {
   let released = 0;
   const reads = new PausedReads({ nowMs: () => nowMs, timer: () => ({ cancel() {} }) }, seededRandom(1), 0);
   const snapshot = { resume: () => true, release: () => void released++ };
-  const add = () => reads.add({ steps: (function* () {})(), snapshot, user: undefined, heldBytes: 0 });
+  const add = () => reads.add({ resumable: (function* () {})(), snapshot, user: undefined, heldBytes: 0 });
   for (let i = 0; i < 10; i++) add();
   nowMs = 4000;
   while (reads.makeRoom()) add();

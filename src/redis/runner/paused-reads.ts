@@ -1,10 +1,10 @@
 import { TransactionAborted } from "../../data/errors.ts";
 import type { ReadSnapshot, Transaction } from "../../data/transaction.ts";
 import type { Clock, Random } from "../../env/env.ts";
-import type { Steps } from "../command.ts";
+import type { Resumable } from "../command.ts";
 
 export interface PausedRead {
-  readonly steps: Steps;
+  readonly resumable: Resumable;
   readonly snapshot: ReadSnapshot;
   readonly user: string | undefined;
   /** See `Work.hold`. */

@@ -181,7 +181,7 @@ export class RedisRunner implements CommandRunner {
       this.waiters.returned(execution.user, ticket, transaction);
     const resumed =
       cursor && trial === undefined ? this.#paused.take(cursor, execution.user, transaction) : undefined;
-    execution.paused = resumed?.steps;
+    execution.paused = resumed?.resumable;
     const partBytes =
       cursor === undefined || request.kind === "call" || trial !== undefined || !this.#paused.makeRoom()
         ? undefined
@@ -344,7 +344,7 @@ export class RedisRunner implements CommandRunner {
   ): Part | undefined {
     if (paused !== undefined && !hasFailed) {
       const cursor = this.#paused.add({
-        steps: paused,
+        resumable: paused,
         user,
         heldBytes,
         snapshot: resumed?.snapshot ?? transaction.snapshot(),

@@ -43,7 +43,7 @@ interface WaitedKey {
 }
 
 /** A woken consumer keeps its turn for this long. */
-const TURN_MS = 100;
+const SLICE_MS = 100;
 const WAKE_AGAIN_MS = 200;
 /** A waiter is forgotten this long after it should have timed out or renewed its place. */
 const GRACE_MS = 5_000;
@@ -166,7 +166,7 @@ export class Waiters {
     if (waiter.state !== "waiting") return;
     waiter.state = "woken";
     this.#send(waiter);
-    if (waiter.consumer !== undefined) this.#deps.clock.timer(TURN_MS, () => this.#endTurn(waiter));
+    if (waiter.consumer !== undefined) this.#deps.clock.timer(SLICE_MS, () => this.#endTurn(waiter));
   }
 
   #send(waiter: Waiter): void {

@@ -14,7 +14,7 @@ type Keep = (bytes: Uint8Array) => Uint8Array;
 
 export const ALL_KEYS: KeyRange = { start: new Uint8Array(0), end: undefined };
 /** The most shards that one SCAN reads. If they have no matching keys, it returns only a cursor. */
-const STEP_SHARDS_MAX = 64;
+const SCANNED_SHARDS_MAX = 64;
 
 /** The requests of a generator that returns the reply. */
 export function scanSeries(
@@ -132,7 +132,7 @@ export function* scanFrom(
     left--;
     visit(entry);
   };
-  for (let scanned = 0; shard !== undefined && left > 0 && scanned < STEP_SHARDS_MAX; scanned++) {
+  for (let scanned = 0; shard !== undefined && left > 0 && scanned < SCANNED_SHARDS_MAX; scanned++) {
     const start = after === undefined ? range.start : keyAfter(after);
     after = start && (yield* scanRange({ start, end: range.end, shard, limit: left }, count));
     if (after === undefined) shard = listed.find((id) => id > shard!);

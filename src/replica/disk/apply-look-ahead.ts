@@ -1,7 +1,7 @@
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
-import type { CommandBatchReader } from "../state/command-batch.ts";
+import type { EntryReader } from "../state/entry-codec.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { prefetch } from "./prefetch.ts";
 import { PrefetchingWork } from "./prefetching-work.ts";
@@ -15,14 +15,14 @@ const AHEAD_BYTES_MAX = 256 * 1024;
  */
 export class ApplyLookAhead {
   readonly #data: GroupData;
-  readonly #reader: CommandBatchReader;
+  readonly #reader: EntryReader;
   readonly #work: PrefetchingWork;
   /** The data of the entries up to this index has been requested. */
   #aheadIndex = 0;
   #commands: readonly LogCommand[] | undefined;
 
   /** `wake` is called when the entry that waits may be ready. */
-  constructor(data: GroupData, reader: CommandBatchReader, wake: () => void) {
+  constructor(data: GroupData, reader: EntryReader, wake: () => void) {
     this.#data = data;
     this.#reader = reader;
     this.#work = new PrefetchingWork(data.disk, wake);

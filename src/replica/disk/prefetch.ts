@@ -7,7 +7,7 @@ import type { DeclaredKey } from "../../data/command-runner.ts";
 import type { GroupScope } from "../group-scope.ts";
 import { foundKey } from "../locks/locked-data.ts";
 import type { GroupData } from "../state/group-data.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "../write/overlay.ts";
 
 /** While no read has missed lately, only this many of the items are tried. */
@@ -53,7 +53,7 @@ export function prefetchKeys(
     const shard = scope.shardOf(key);
     // A write reads the value that it replaces only if that may have pages or a deadline, or is counted.
     const readsOld =
-      data.withDependents.has(positionOf(shard, keyspace)) ||
+      data.withDependents.has(keyspaceShardOf(shard, keyspace)) ||
       data.counters.find(shard, keyspace) !== undefined;
     const isRead = !isBlind || token !== undefined || readsOld;
     if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;

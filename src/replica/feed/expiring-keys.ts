@@ -30,7 +30,7 @@ export interface ExpiringKeysDependencies {
 
 const LOOK_EVERY_MS = 100;
 /** Keys that a pass reads before others are served. */
-const KEYS_PER_STEP = 2_000;
+const KEYS_PER_SLICE = 2_000;
 /** A pass finds the keys that expire within this time. */
 const AHEAD_MS = 60_000;
 /** In a large store a pass takes long. Then it looks ahead for this many times as long. */
@@ -139,7 +139,7 @@ class ExpiringShard {
   /** Continues the pass, or begins the next one. */
   #find(nowMs: number): void {
     const { clock, engine, keys } = this.#deps;
-    const [gte, lt] = keys.span(this.#shard, keys.generation(this.#shard));
+    const [gte, lt] = keys.span(this.#shard, keys.bank(this.#shard));
     if (this.#position === undefined) {
       const aheadMs = Math.max(AHEAD_MS, PASSES_AHEAD * this.#passMs);
       if (this.#untilMs - nowMs > aheadMs / 2) return;
@@ -150,7 +150,7 @@ class ExpiringShard {
     using found = engine.iterate({
       gt: this.#position,
       lt,
-      limit: KEYS_PER_STEP,
+      limit: KEYS_PER_SLICE,
       keysOnly: true,
       now: nowMs,
     });
@@ -158,7 +158,7 @@ class ExpiringShard {
     let last: Uint8Array | undefined;
     while (found.next()) {
       count++;
-      if (count === KEYS_PER_STEP) last = new Uint8Array(found.key);
+      if (count === KEYS_PER_SLICE) last = new Uint8Array(found.key);
       if (found.expiresAt !== 0 && found.revision === 0) this.changed(found.key, found.expiresAt);
     }
     this.#position = last;

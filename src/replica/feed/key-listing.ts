@@ -40,7 +40,7 @@ interface Cursor {
   /** The position of the snapshot, and what must not have changed for its engine keys to be those of the group. */
   readonly index: number;
   readonly end: number;
-  readonly generation: number;
+  readonly bank: number;
   readonly shard: number;
   readonly key: Uint8Array;
 }
@@ -65,7 +65,7 @@ export function startWatch(
   const { data, snapshots } = deps;
   // Until then the log may get commands, whose effects it does not tell.
   if (data.revision === 0) return NO_REVISIONS;
-  const { shards, generation } = data;
+  const { shards, bank } = data;
   const page = (index: number, body: Uint8Array, cursor?: Uint8Array): ClientResponse => {
     const next = { shards, index, offset: 0 };
     return { kind: "changes", history: deps.history(), next, completeMs: 0, isCut: false, cursor, body };
@@ -78,14 +78,14 @@ export function startWatch(
     if (rest === undefined) return page(applied + 1, writer.view());
     const opened = snapshots.open(shards.first, request.keyspace, LEASE_MS, logMs);
     if (opened.kind !== "snapshot") return opened;
-    const cursor = { snapshot: opened.snapshot, index: applied + 1, end: shards.end, generation, ...rest };
+    const cursor = { snapshot: opened.snapshot, index: applied + 1, end: shards.end, bank, ...rest };
     return page(cursor.index, writer.view(), encodeCursor(cursor));
   }
   const cursor = decodeCursor(request.cursor);
   if (cursor === undefined)
     return errorResponse("BAD_REQUEST", "the cursor is not one that a node has returned");
   const leased = snapshots.renew(cursor.snapshot, shards.first, request.keyspace);
-  if (leased === undefined || cursor.end !== shards.end || cursor.generation !== generation) return GONE;
+  if (leased === undefined || cursor.end !== shards.end || cursor.bank !== bank) return GONE;
   const rest = list(deps, request, cursor, leased, time, writer);
   // The client may ask for the last page again.
   if (rest === undefined) snapshots.shortenLease(cursor.snapshot, LAST_LEASE_MS);
@@ -156,9 +156,9 @@ function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator, n
   });
 }
 
-function encodeCursor({ snapshot, index, end, generation, shard, key }: Cursor): Uint8Array {
+function encodeCursor({ snapshot, index, end, bank, shard, key }: Cursor): Uint8Array {
   const writer = new ByteWriter();
-  for (const number of [snapshot, index, end, generation, shard]) writer.uint(number);
+  for (const number of [snapshot, index, end, bank, shard]) writer.uint(number);
   writer.bytes(key);
   return writer.copy();
 }
@@ -170,7 +170,7 @@ function decodeCursor(bytes: Uint8Array): Cursor | undefined {
       snapshot: reader.uint(),
       index: reader.uint(),
       end: reader.uint(),
-      generation: reader.uint(),
+      bank: reader.uint(),
       shard: reader.uint(),
       key: decodeKey(reader),
     };

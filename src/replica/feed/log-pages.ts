@@ -10,7 +10,7 @@ import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import type { LogReader } from "../../raft/types.ts";
-import { CommandBatchReader } from "../state/command-batch.ts";
+import { EntryReader } from "../state/entry-codec.ts";
 import { loggedBytesOf } from "../write/compact-mutations.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
 import { FilterIndex } from "./filter-index.ts";
@@ -49,7 +49,7 @@ const NO_ENTRY: DecodedEntry = { data: new Uint8Array(0), timeMs: 0, records: []
 export class LogPages {
   readonly #sizes: FeedSizes;
   readonly #writer = new ByteWriter();
-  readonly #reader = new CommandBatchReader();
+  readonly #reader = new EntryReader();
   /** Watchers that are up to date all read the same entry. */
   #last = NO_ENTRY;
 

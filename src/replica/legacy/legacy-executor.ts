@@ -17,10 +17,10 @@ import { DataError, NEEDS_COLLECTIONS, transactionTooLarge } from "../../data/er
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import type { CommandBatch } from "../state/command-batch.ts";
+import type { EntryEncoder } from "../state/entry-codec.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { type EntryBuilder, type ExecutorDependencies, PENDING_BYTES_MAX } from "../write/executor.ts";
-import { type GroupWrite, isBatchWrite } from "../write/group-write.ts";
+import { type GroupWrite, isCrossGroupWrite } from "../write/group-write.ts";
 import { Overlay } from "../write/overlay.ts";
 import { WriteTransaction } from "../write/write-transaction.ts";
 import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
@@ -101,19 +101,19 @@ export class LegacyExecutor implements EntryBuilder {
     home: ShardId,
     request: WriteRequest,
     stamp: SessionStamp,
-    batch: CommandBatch,
+    encoder: EntryEncoder,
   ): WriteResponse | undefined {
     if (request.kind === "restoreData") broken("a restore was given to the legacy executor");
-    const before = batch.byteLength;
+    const before = encoder.byteLength;
     try {
-      if (request.kind !== "openSession") return this.#execute(home, request, stamp, batch);
-      batch.add(request);
+      if (request.kind !== "openSession") return this.#execute(home, request, stamp, encoder);
+      encoder.add(request);
       return undefined;
     } catch (error) {
       this.#transaction!.abort();
       return failureResponse(error, this.#deps.log);
     } finally {
-      this.#pendingBytes += batch.byteLength - before + this.#transaction!.editedBytes;
+      this.#pendingBytes += encoder.byteLength - before + this.#transaction!.editedBytes;
     }
   }
 
@@ -133,7 +133,7 @@ export class LegacyExecutor implements EntryBuilder {
     home: ShardId,
     request: DataWrite | Call,
     stamp: SessionStamp,
-    batch: CommandBatch,
+    encoder: EntryEncoder,
   ): WriteResponse | undefined {
     const { machine, budget, runner, layout } = this.#deps;
     const transaction = this.#transaction!;
@@ -149,15 +149,15 @@ export class LegacyExecutor implements EntryBuilder {
         transaction.abort();
         return reply;
       }
-      if (!batch.add(legacyEffects(transaction, stamp, reply))) throw transactionTooLarge(CALL_BYTES_MAX);
+      if (!encoder.add(legacyEffects(transaction, stamp, reply))) throw transactionTooLarge(CALL_BYTES_MAX);
     } else {
       if (isMixed) executeWrite(transaction, request);
-      if (!batch.add(legacyWrite(request, stamp, transaction))) throw transactionTooLarge(CALL_BYTES_MAX);
+      if (!encoder.add(legacyWrite(request, stamp, transaction))) throw transactionTooLarge(CALL_BYTES_MAX);
     }
     return undefined;
   }
 }
 
 function needsEffects(request: GroupWrite): boolean {
-  return isBatchWrite(request) || featureOf(request) === "effects" || request.kind === "restoreData";
+  return isCrossGroupWrite(request) || featureOf(request) === "effects" || request.kind === "restoreData";
 }

@@ -22,7 +22,7 @@ export class Eviction {
     | undefined;
   /** The keyspaces in which nothing could be evicted since the last tick. */
   readonly #resting = new Set<LimitedKeyspace>();
-  #turns = 0;
+  #rounds = 0;
 
   /** `wake` asks for another call of `next`. */
   constructor(limits: GroupLimits, disk: DiskReads | undefined, wake: () => void) {
@@ -42,7 +42,7 @@ export class Eviction {
   next(): Choice | undefined {
     const due = this.#due();
     if (this.#choice === undefined || !due.includes(this.#choice.limited)) {
-      const limited = due[this.#turns % due.length]!;
+      const limited = due[this.#rounds % due.length]!;
       const victims = limited.chooseVictims();
       this.#choice = victims && { limited, victims };
     }
@@ -56,7 +56,7 @@ export class Eviction {
       data.get(shard, choice.limited.part.keyspace, key)?.value;
     if (!this.#work.mayStart(() => prefetch(data, choice.victims, read))) return undefined;
     this.#choice = undefined;
-    this.#turns++;
+    this.#rounds++;
     return choice;
   }
 

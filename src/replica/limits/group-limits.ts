@@ -14,9 +14,9 @@ import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { KeyLayout } from "../group-scope.ts";
-import { COUNTED_ENTRIES_PER_STEP } from "../read/count-keys.ts";
+import { COUNTED_ENTRIES_PER_SLICE } from "../read/count-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
-import { keyspaceAt } from "../state/positions.ts";
+import { keyspaceAt } from "../state/keyspace-shards.ts";
 import { LimitedKeyspace } from "./limited-keyspace.ts";
 
 /** A leader evicts only while its copy of the cluster metadata is younger than this. */
@@ -76,7 +76,7 @@ export class GroupLimits {
 
   /** Does a short step of the scans that count the keys of a newly limited keyspace. Returns whether more are needed. */
   count(): boolean {
-    const budget = { entries: COUNTED_ENTRIES_PER_STEP };
+    const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
     for (const limited of this.all) if (!limited.count(budget)) return true;
     return false;
   }
@@ -105,7 +105,7 @@ export class GroupLimits {
     }
     [this.#limits, this.#shards] = [limits, data.shards];
     for (const limited of earlier.values()) limited.releaseWrites();
-    data.counters.release((position) => !limits.has(keyspaceAt(position)));
+    data.counters.release((keyspaceShard) => !limits.has(keyspaceAt(keyspaceShard)));
     // A small keyspace is counted before its next write.
     this.count();
     return this.#keyspaces;

@@ -1,7 +1,7 @@
 import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { xxh32Of } from "../../lib/hash.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 
 const SLOT_BITS = 20;
 
@@ -43,7 +43,7 @@ export class RecentReads {
 }
 
 function hashOf(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): number {
-  return xxh32Of(key, 0, key.length, positionOf(shard, keyspace) >>> 0);
+  return xxh32Of(key, 0, key.length, keyspaceShardOf(shard, keyspace) >>> 0);
 }
 
 const slotOf = (hash: number): number => hash & ((1 << SLOT_BITS) - 1);

@@ -32,7 +32,7 @@ const RUN_ENTRIES_MIN = 32;
 const RUN_ENTRIES_MAX = 256;
 /** A run has this share of the keys, within those bounds. */
 const RUN_SHARE = 1 / 256;
-const STEP_ENTRIES = 1024;
+const SLICE_ENTRIES = 1024;
 const DELETED_KEYS_MAX = 1024;
 const VICTIM_KEY_BYTES_MAX = 512 * 1024;
 
@@ -76,16 +76,16 @@ export class Victims {
   }
 
   /**
-   * Does a short step of sampling. Once there are enough samples, returns the keys to evict, which free at most `bytes` and one key more.
+   * Does a short slice of sampling. Once there are enough samples, returns the keys to evict, which free at most `bytes` and one key more.
    * `undefined`: call it again. `counters`: of the keyspace's shards.
    */
   choose(counters: readonly KeyCounter[], bytes: number): readonly Victim[] | undefined {
     const keys = counters.map((counter) => this.#evictableIn(counter));
     const total = keys.reduce((sum, count) => sum + count, 0);
     const entries = Math.min(RUN_ENTRIES_MAX, Math.max(RUN_ENTRIES_MIN, total * RUN_SHARE));
-    if (!this.#data.prepareScan(STEP_ENTRIES)) return undefined;
+    if (!this.#data.prepareScan(SLICE_ENTRIES)) return undefined;
     for (let spent = 0; this.#runs < RUNS_PER_CHOICE; spent += entries) {
-      if (spent >= STEP_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
+      if (spent >= SLICE_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
       if (this.#runs++ === 0) this.#sweep(counters, { entries });
       else if (total > 0)
         this.#sample(this.#part.shards[drawn(keys, this.#random.float() * total)]!, { entries });

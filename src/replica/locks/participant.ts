@@ -38,7 +38,7 @@ import type { GroupLimits } from "../limits/group-limits.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { hasImportMark, MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "../write/overlay.ts";
 import type { WriteTransaction } from "../write/write-transaction.ts";
 import { LockTable } from "./lock-table.ts";
@@ -97,17 +97,17 @@ export class Participant {
       (need) => {
         const { shard, keyspace } = need;
         if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
-        const position = positionOf(shard, keyspace);
+        const keyspaceShard = keyspaceShardOf(shard, keyspace);
         if (need.kind === "shard") {
-          locks.set(position, { shard, keyspace, hashes: undefined });
+          locks.set(keyspaceShard, { shard, keyspace, hashes: undefined });
           return { kind: "shard" };
         }
         if (isKeyNeed(need)) {
-          if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
-          locks.get(position)!.hashes?.push(lockHashOf(need.key));
+          if (!locks.has(keyspaceShard)) locks.set(keyspaceShard, { shard, keyspace, hashes: [] });
+          locks.get(keyspaceShard)!.hashes?.push(lockHashOf(need.key));
           return this.#readKey(need, entry, budget);
         }
-        const locksAll = locks.has(position) && locks.get(position)!.hashes === undefined;
+        const locksAll = locks.has(keyspaceShard) && locks.get(keyspaceShard)!.hashes === undefined;
         return need.kind === "scan" && locksAll
           ? readScan(this.#deps.overlay, need, entry.timeMs)
           : this.#readLocked(id, need, entry.timeMs);

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { logIndex } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { CommandBatch } from "../state/command-batch.ts";
+import { EntryEncoder } from "../state/entry-codec.ts";
 import { EntryBuffers } from "./entry-buffers.ts";
 
 const FLOOR = logIndex(7);
@@ -16,7 +16,7 @@ function rest(buffers: EntryBuffers, data: Uint8Array): string {
 
 test("batches built at the same time do not mix", () => {
   const buffers = new EntryBuffers(1024);
-  const batches = Array.from({ length: 5 }, () => new CommandBatch(buffers));
+  const batches = Array.from({ length: 5 }, () => new EntryEncoder(buffers));
   for (let round = 0; round < 3; round++) {
     for (const [at, batch] of batches.entries()) batch.addRaw(utf8(`${round} of ${at}`));
     // One is dropped: its commands must not turn up elsewhere.
@@ -32,7 +32,7 @@ test("batches built at the same time do not mix", () => {
 
 test("an empty batch holds no writer", () => {
   const buffers = new EntryBuffers(1024);
-  const batches = Array.from({ length: 5 }, () => new CommandBatch(buffers));
+  const batches = Array.from({ length: 5 }, () => new EntryEncoder(buffers));
   const writer = buffers.lend();
   buffers.giveBack(writer);
   for (const batch of batches) {

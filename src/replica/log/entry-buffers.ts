@@ -2,7 +2,7 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { Slab } from "../../lib/slab.ts";
-import { CommandBatchReader } from "../state/command-batch.ts";
+import { EntryReader } from "../state/entry-codec.ts";
 
 /** Most unused writers. During a flush all shards of a node may need one at the same time. */
 const SPARE_MAX = 2 * SHARDS_MAX;
@@ -12,14 +12,14 @@ const SPARE_MAX = 2 * SHARDS_MAX;
  */
 export class EntryBuffers {
   /** In use while one entry is being applied. */
-  readonly reader: CommandBatchReader;
+  readonly reader: EntryReader;
   readonly #slab: Slab;
   readonly #spare: ByteWriter[] = [];
 
   /** `slabBytes`: entries are copied into buffers of this size (`Slab`). `program`: what runs on this node. */
   constructor(slabBytes: number, program: Program = THIS_PROGRAM) {
     this.#slab = new Slab(slabBytes);
-    this.reader = new CommandBatchReader(program);
+    this.reader = new EntryReader(program);
   }
 
   /** An empty writer. Return it with `giveBack`. */

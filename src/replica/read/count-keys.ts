@@ -6,7 +6,7 @@ import { addEstimate, emptyEstimate } from "../../storage/range-estimate.ts";
 import type { GroupData } from "../state/group-data.ts";
 import type { ReadTime } from "./read-transaction.ts";
 
-export const COUNTED_ENTRIES_PER_STEP = 4096;
+export const COUNTED_ENTRIES_PER_SLICE = 4096;
 /** The estimate of a shard takes about as long as reading this many entries. */
 const ENTRIES_PER_ESTIMATE = 512;
 
@@ -14,7 +14,7 @@ const ENTRIES_PER_ESTIMATE = 512;
 export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTime>): Counted | undefined {
   const { keyspace, isExact } = request;
   const overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
-  const budget = { entries: COUNTED_ENTRIES_PER_STEP };
+  const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
   const sum = emptyEstimate();
   let next = request.shard;
   let state: CountState = "done";

@@ -37,7 +37,7 @@ export interface GroupReaderDependencies {
   readonly budget: TurnBudget;
 }
 
-const SORTED_ENTRIES_PER_STEP = 4096;
+const SORTED_ENTRIES_PER_SLICE = 4096;
 
 const SEVERAL_GROUPS = errorResponse(
   "CROSS_SHARD",
@@ -138,7 +138,7 @@ export class GroupReader {
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
     return (
-      (request.kind === "count" && !scansKeys(data, request)) || data.prepareScan(SORTED_ENTRIES_PER_STEP)
+      (request.kind === "count" && !scansKeys(data, request)) || data.prepareScan(SORTED_ENTRIES_PER_SLICE)
     );
   }
 

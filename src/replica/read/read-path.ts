@@ -27,7 +27,7 @@ import { LOCKED } from "../locks/lock-table.ts";
 import { LockWaits, lockDeadlineOf, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
-import { COUNTED_ENTRIES_PER_STEP } from "./count-keys.ts";
+import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
@@ -133,8 +133,8 @@ export class ReadPath {
   }
 
   /** Whether reads wait for `submit`. */
-  get hasBatched(): boolean {
-    return this.#queue.hasBatched;
+  get hasUnconfirmed(): boolean {
+    return this.#queue.hasUnconfirmed;
   }
 
   /** Takes a linearizable read, or one that accepts a lease. */
@@ -266,7 +266,7 @@ export class ReadPath {
   }
 
   /**
-   * Asks the core to confirm leadership for the reads that were batched. Refuses them if this node does not lead.
+   * Asks the core to confirm leadership for the reads that were queued. Refuses them if this node does not lead.
    */
   submit(): void {
     this.noticePause();
@@ -515,7 +515,7 @@ function costOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
   if (response.kind === "changes") return ENTRY_BYTES + 4 * response.body.length;
   if (response.kind === "counted")
-    return ENTRY_BYTES * (response.state === "done" ? 1 : COUNTED_ENTRIES_PER_STEP);
+    return ENTRY_BYTES * (response.state === "done" ? 1 : COUNTED_ENTRIES_PER_SLICE);
   if (response.kind !== "entries") return 0;
   let bytes = response.entries.length * ENTRY_BYTES;
   for (const { value } of response.entries) bytes += value.length;

@@ -34,48 +34,48 @@ export interface ReadyReads {
 }
 
 /**
- * The reads of a shard that wait: batched, then in a round until a majority confirms it, then until its index is
+ * The reads of a shard that wait: gathered, then in a round until a majority confirms it, then until its index is
  * applied. Reads that accept a lease have their own rounds, which may be confirmed earlier.
  */
 export class ReadQueue {
-  #batched: WaitingRead[] = [];
+  #gathered: WaitingRead[] = [];
   #gatheredForLease: WaitingRead[] = [];
   #rounds: Round[] = [];
   /** Confirmed reads that wait for an entry that moves the log time, by index. */
   #late: ReadyReads[] = [];
 
-  get hasBatched(): boolean {
-    return this.#batched.length > 0 || this.#gatheredForLease.length > 0;
+  get hasUnconfirmed(): boolean {
+    return this.#gathered.length > 0 || this.#gatheredForLease.length > 0;
   }
 
   /** The number of waiting reads. */
   get waiting(): number {
-    const batched = this.#batched.length + this.#gatheredForLease.length;
-    const rounds = this.#rounds.reduce((sum, round) => sum + round.reads.length, batched);
+    const gathered = this.#gathered.length + this.#gatheredForLease.length;
+    const rounds = this.#rounds.reduce((sum, round) => sum + round.reads.length, gathered);
     return this.#late.reduce((sum, late) => sum + late.reads.length, rounds);
   }
 
   add(read: WaitingRead): void {
     const { request } = read;
     if ("consistency" in request && request.consistency === "lease") this.#gatheredForLease.push(read);
-    else this.#batched.push(read);
+    else this.#gathered.push(read);
   }
 
   /**
-   * Calls `open` for the batched reads, to begin a round with or without a lease. If it returns `undefined`, because
+   * Calls `open` for the gathered reads, to begin a round with or without a lease. If it returns `undefined`, because
    * this node does not lead, the reads are answered with `refusal`. Returns the number of refused reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
     // Lease reads first: behind an open round they would not be confirmed at once.
     const byLease = this.#gatheredForLease;
-    const byQuorum = this.#batched;
+    const byQuorum = this.#gathered;
     let refused = 0;
     if (byLease.length > 0) {
       this.#gatheredForLease = [];
       refused += this.#wait(byLease, open(true), refusal);
     }
     if (byQuorum.length > 0) {
-      this.#batched = [];
+      this.#gathered = [];
       refused += this.#wait(byQuorum, open(false), refusal);
     }
     return refused;

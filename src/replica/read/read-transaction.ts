@@ -78,13 +78,12 @@ export class ReadTransaction implements Transaction {
   snapshot(): ReadSnapshot {
     const { keyspace } = this;
     const logMs = this.#logMs;
-    const { generation } = this.#data;
+    const { bank } = this.#data;
     const snapshot = this.#data.snapshot();
     // The paused command keeps its pages.
     this.buffers.release();
     const resume = (transaction: Transaction): boolean => {
-      if (transaction !== this || keyspace !== this.keyspace || generation !== this.#data.generation)
-        return false;
+      if (transaction !== this || keyspace !== this.keyspace || bank !== this.#data.bank) return false;
       this.buffers.release();
       // The read has waited for the locks of its keys before it took the snapshot.
       this.scope.respect(undefined);

@@ -41,7 +41,7 @@ const READERS: Record<string, (scan: Scan) => ScanPage | undefined> = {
   merged: (scan) => new MergedScans(data).read(scan, shards, time, SKIPS_MAX),
 };
 
-test.each(Object.entries(READERS))("%s: a run of skipped keys is read in short steps", (_name, read) => {
+test.each(Object.entries(READERS))("%s: a run of skipped keys is read in time slices", (_name, read) => {
   let scan: Scan | undefined = {
     kind: "scan",
     start: utf8(""),

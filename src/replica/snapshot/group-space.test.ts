@@ -25,7 +25,7 @@ async function receiveAll(engine: DurableEngine, spaces: readonly GroupSpace[]):
         isCollection: false,
       });
     space.fill();
-    space.switchGeneration();
+    space.switchBank();
     await engine.flush();
     space.clearInactive();
   }

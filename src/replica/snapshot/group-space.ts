@@ -1,7 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
-import type { EngineKeys, Generation } from "../state/engine-keys.ts";
+import type { Bank, EngineKeys } from "../state/engine-keys.ts";
 
 interface Group {
   readonly shards: ShardRange;
@@ -12,15 +12,15 @@ interface Group {
 /**
  * One group's data in the node's engine.
  *
- * The space has two generations, of which one is active. A snapshot is received into the inactive generation, so a failed
- * transfer leaves the data as it was. Then the group switches generations, and the old generation is cleared. Which generation is
+ * The space has two banks, of which one is active. A snapshot is received into the inactive bank, so a failed
+ * transfer leaves the data as it was. Then the group switches banks, and the old bank is cleared. Which bank is
  * active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
 export class GroupSpace {
   readonly #group: Group;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
-  /** Entries for the inactive generation. Exists from the first entry of a snapshot until that generation is cleared. */
+  /** Entries for the inactive bank. Exists from the first entry of a snapshot until that bank is cleared. */
   #batch: WriteBatch | undefined;
 
   constructor(group: Group, engine: Engine, keys: EngineKeys) {
@@ -33,17 +33,17 @@ export class GroupSpace {
     return this.#group.shards;
   }
 
-  get generation(): Generation {
-    return this.#keys.generation(this.shards.first);
+  get bank(): Bank {
+    return this.#keys.bank(this.shards.first);
   }
 
-  /** Makes `generation` the active one, for reads and writes. */
-  use(generation: Generation): void {
-    this.#keys.use(this.shards, generation);
+  /** Makes `bank` the active one, for reads and writes. */
+  use(bank: Bank): void {
+    this.#keys.use(this.shards, bank);
   }
 
-  /** Makes the other generation the active one. */
-  switchGeneration(): void {
+  /** Makes the other bank the active one. */
+  switchBank(): void {
     this.use(this.#inactive);
   }
 
@@ -52,7 +52,7 @@ export class GroupSpace {
     return this.#batch !== undefined;
   }
 
-  /** Clears the inactive generation, which may hold a failed transfer or the data from before a switch. Expensive: it sorts the memtable. */
+  /** Clears the inactive bank, which may hold a failed transfer or the data from before a switch. Expensive: it sorts the memtable. */
   clearInactive(): void {
     // May hold entries of a damaged part.
     this.#batch = undefined;
@@ -67,10 +67,10 @@ export class GroupSpace {
     if (batch !== undefined) this.#engine.writeUnlogged(batch);
   }
 
-  /** One iterator per shard over the active generation as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`. */
+  /** One iterator per shard over the active bank as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`. */
   iterate(snapshot: Snapshot, now: number): EngineIterator[] {
     return shardsIn(this.shards).map((shard) => {
-      const [gte, lt] = this.#keys.span(shard, this.generation);
+      const [gte, lt] = this.#keys.span(shard, this.bank);
       return this.#engine.iterate({ gte, lt, snapshot, now });
     });
   }
@@ -86,7 +86,7 @@ export class GroupSpace {
     this.#batch.put(this.#keys.in(shard, this.#inactive, key), value, expiresAt, revision, isCollection);
   }
 
-  /** Writes the batched entries to the inactive generation. They are durable after the engine's next flush. */
+  /** Writes the batched entries to the inactive bank. They are durable after the engine's next flush. */
   fill(): void {
     const batch = this.#batch;
     if (batch === undefined || batch.count === 0) return;
@@ -103,7 +103,7 @@ export class GroupSpace {
     return this.#engine.readOnlyReason !== undefined;
   }
 
-  get #inactive(): Generation {
-    return this.generation === 0 ? 1 : 0;
+  get #inactive(): Bank {
+    return this.bank === 0 ? 1 : 0;
   }
 }

@@ -28,14 +28,14 @@ class Side {
   readonly keys = new EngineKeys();
   readonly space = new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, this.engine, this.keys);
 
-  put(key: string, value: string, generation = this.keys.generation(SHARD)): void {
+  put(key: string, value: string, bank = this.keys.bank(SHARD)): void {
     const batch = this.engine.newBatch();
-    batch.put(this.keys.in(SHARD, generation, utf8(key)), utf8(value));
+    batch.put(this.keys.in(SHARD, bank, utf8(key)), utf8(value));
     this.engine.writeUnlogged(batch);
   }
 
-  contents(generation: number): string[] {
-    const [gte, lt] = this.keys.span(SHARD, generation as 0 | 1);
+  contents(bank: number): string[] {
+    const [gte, lt] = this.keys.span(SHARD, bank as 0 | 1);
     const found: string[] = [];
     using iterator = this.engine.iterate({ gte, lt });
     while (iterator.next()) found.push(`${Buffer.from(iterator.key.subarray(4))}=${iterator.value.length}`);
@@ -89,7 +89,7 @@ const ack = (next: number): SnapshotAck => ({
 function full(count: number): Side {
   const side = new Side();
   for (let i = 0; i < count; i++) side.put(`k${String(i).padStart(3, "0")}`, "v".repeat(10_000));
-  side.put("other generation", "x", 1);
+  side.put("other bank", "x", 1);
   return side;
 }
 
@@ -178,7 +178,7 @@ describe("a sender", () => {
 });
 
 describe("a receiver", () => {
-  test("has all entries in the inactive generation, and the group's state", () => {
+  test("has all entries in the inactive bank, and the group's state", () => {
     const to = new Side();
     to.put("mine", "1");
     to.put("of a snapshot that broke off", "1", 1);

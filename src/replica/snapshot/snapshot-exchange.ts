@@ -129,9 +129,9 @@ export class SnapshotExchange {
     for (const sender of givenUp) this.#end(sender);
     const failed = givenUp.map(({ to }) => to);
     if (this.#waiting.length === 0 || !this.#deps.budget.hasRoom) return failed;
-    const turn = this.#waiting;
+    const waiting = this.#waiting;
     this.#waiting = [];
-    for (const to of turn) {
+    for (const to of waiting) {
       const replica = replicas.find(({ node }) => node === to);
       // The node was removed, or has caught up without a snapshot.
       if (replica?.state !== "snapshot") continue;

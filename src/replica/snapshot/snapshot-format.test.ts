@@ -20,7 +20,7 @@ test("entries keep their deadline, revision and type from a part to the engine",
   const space = new GroupSpace({ shards: shardRange(shard), writeBack() {} }, engine, keys);
   new PartReader().read(part.take(), (key, entry) => space.add(space.shards.first, key, entry));
   space.fill();
-  space.switchGeneration();
+  space.switchBank();
   for (const entry of entries) expect(engine.getEntry(keys.of(shard, undefined, entry.value))).toEqual(entry);
 });
 

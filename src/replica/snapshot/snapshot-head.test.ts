@@ -99,7 +99,7 @@ test("a damaged head is refused, or describes a possible replica", () => {
     const meta = {
       ...rest,
       applied,
-      generation: 0 as const,
+      bank: 0 as const,
       base: { index: applied, term: baseTerm },
       dump: machine.dump(),
     };

@@ -68,7 +68,7 @@ export class SnapshotInstaller {
       `group ${deps.group}: the core installs a snapshot that is not the received one`,
     );
     deps.log.info("installs a snapshot", { group: deps.group, index: head.index });
-    deps.space?.switchGeneration();
+    deps.space?.switchBank();
     state.install(head);
     const installing = { output, isDurable: false };
     this.#installing = installing;

@@ -7,7 +7,7 @@ import type { GroupSpace } from "./group-space.ts";
 import { PartReader } from "./snapshot-format.ts";
 import { decodeHead, type SnapshotHead } from "./snapshot-head.ts";
 
-/** A completely received snapshot. Its entries are in the inactive generation of the group's space. */
+/** A completely received snapshot. Its entries are in the inactive bank of the group's space. */
 export interface WholeSnapshot {
   readonly from: NodeId;
   /** The leader's term. */
@@ -41,8 +41,8 @@ interface Stream {
 }
 
 /**
- * Receives a snapshot from a leader. The entries go to the inactive generation of the group's space and mean nothing until
- * the group switches generations.
+ * Receives a snapshot from a leader. The entries go to the inactive bank of the group's space and mean nothing until
+ * the group switches banks.
  *
  * Parts are taken in order, each once, and acknowledged once they are in the engine. During a write stall no stream begins. One that has
  * begun continues until the sender's window is full, because `HeldAcks` withholds the acknowledgements; a dropped part would come again only
@@ -84,7 +84,7 @@ export class SnapshotReceiver {
     };
   }
 
-  /** Drops the stream. The caller clears the inactive generation, unless the group has switched to it. */
+  /** Drops the stream. The caller clears the inactive bank, unless the group has switched to it. */
   forget(): void {
     this.#stream = undefined;
   }

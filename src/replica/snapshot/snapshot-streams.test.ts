@@ -22,7 +22,7 @@ const head = (index: number): SnapshotHead => ({
   membership: { index: logIndex(0), configuration: initialConfiguration([n1, n2]) },
 });
 
-/** One side, with data for several parts in the active generation. */
+/** One side, with data for several parts in the active bank. */
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
   const space = new GroupSpace({ shards: shardRange(0), writeBack() {} }, engine, new EngineKeys());
@@ -34,7 +34,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
       isCollection: false,
     });
   space.fill();
-  space.switchGeneration();
+  space.switchBank();
   const sent: GroupMessage[] = [];
   const time = { nowMs: 0 };
   const budget = plentiful(streams);

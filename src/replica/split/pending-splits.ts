@@ -9,7 +9,7 @@ import {
 import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { GroupLog } from "../log/group-log.ts";
-import { SPLIT_ENTRY_BYTES_MAX, splitIn } from "../state/command-batch.ts";
+import { SPLIT_ENTRY_BYTES_MAX, splitIn } from "../state/entry-codec.ts";
 
 /** A message for a group that does not exist on this node yet. */
 export interface EarlyMessage {

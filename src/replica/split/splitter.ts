@@ -75,7 +75,7 @@ export class Splitter {
       return undefined;
     }
     const { logTimeMs, replicatedIndex, membership } = this.#state;
-    const { generation } = space!;
+    const { bank } = space!;
     return {
       machine,
       meta: {
@@ -84,7 +84,7 @@ export class Splitter {
         logTimeMs,
         replicatedIndex,
         membership,
-        generation,
+        bank,
         dump: null,
       },
     };

@@ -35,7 +35,7 @@ test("all keyspaces lie within their generation of the shard's space", () => {
   expect(compareBytes(keys.of(SHARD, undefined, utf8("a")), lt)).toBe(1);
 });
 
-test("a key from a snapshot is the same key in the other generation", () => {
+test("a key from a snapshot is the same key in the other bank", () => {
   const keys = new EngineKeys();
   for (const id of IDS) {
     const tail = keys.of(SHARD, id, utf8("key")).slice(4);

@@ -5,10 +5,10 @@
  * | key | value |
  * |---|---|
  * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`group-meta.ts`) |
- * | 01 shard(2) generation(1) keyspace(1 or 5) key | a value, in one generation of the shard's space (`group-space.ts`) |
- * | 01 shard(2) generation(1) F1 keyspace id(7) page(6) | a page of a collection (`src/data/tree`) |
- * | 01 shard(2) generation(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
- * | 01 shard(2) generation(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
+ * | 01 shard(2) bank(1) keyspace(1 or 5) key | a value, in one bank of the shard's space (`group-space.ts`) |
+ * | 01 shard(2) bank(1) F1 keyspace id(7) page(6) | a page of a collection (`src/data/tree`) |
+ * | 01 shard(2) bank(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
+ * | 01 shard(2) bank(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
  *
  * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's
  * prefix is a prefix of another one, and the common ones cost one byte.
@@ -23,7 +23,7 @@ import { copyBytes } from "../../lib/copy-bytes.ts";
 
 const META = 0;
 const DATA = 1;
-/** The length of kind, shard and generation. A snapshot holds what follows them. */
+/** The length of kind, shard and bank. A snapshot holds what follows them. */
 export const DATA_PREFIX_BYTES = 4;
 const SHORT_KEYSPACE_MAX = 0xef;
 const LONG_KEYSPACE = 0xf0;
@@ -39,8 +39,8 @@ const ENGINE_KEY_BYTES_MAX = PREFIX_BYTES_MAX + 1 + DEADLINE_BYTES + KEY_BYTES_M
 export const SECTIONS = { values: undefined, pages: 0xf1, expiry: 0xf4 } as const;
 export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 
-/** One of the two generations of a shard's space: one is active, the other receives snapshots. */
-export type Generation = 0 | 1;
+/** One of the two banks of a shard's space: one is active, the other receives snapshots. */
+export type Bank = 0 | 1;
 
 /**
  * The largest key, value and batch that the engine must accept: a key with its prefix, a group's meta, and everything
@@ -58,7 +58,7 @@ export function metaKey(group: GroupId): Uint8Array {
 
 const NO_KEY = new Uint8Array(0);
 
-/** The range of all keys of some shards, in both generations. */
+/** The range of all keys of some shards, in both banks. */
 export function spanOfShards({ first, end }: ShardRange): readonly [gte: Uint8Array, lt: Uint8Array] {
   const start = (shard: ShardId): Uint8Array => Uint8Array.of(DATA, shard >> 8, shard & 0xff, 0);
   return [start(first), start(end)];
@@ -120,9 +120,9 @@ const VIEWS_KEY_BYTES_MAX = 128;
  */
 export class EngineKeys {
   readonly #scratch = new Uint8Array(ENGINE_KEY_BYTES_MAX);
-  /** The active generation of each shard. */
-  readonly #generations = new Uint8Array(SHARDS_MAX);
-  /** Views of the buffer, by the length after the generation. */
+  /** The active bank of each shard. */
+  readonly #banks = new Uint8Array(SHARDS_MAX);
+  /** Views of the buffer, by the length after the bank. */
   readonly #views: readonly Uint8Array[];
 
   constructor() {
@@ -130,12 +130,12 @@ export class EngineKeys {
     this.#views = Array.from({ length: VIEWS_KEY_BYTES_MAX + 1 }, (_, length) => this.#view(length));
   }
 
-  generation(shard: ShardId): Generation {
-    return this.#generations[shard] as Generation;
+  bank(shard: ShardId): Bank {
+    return this.#banks[shard] as Bank;
   }
 
-  use({ first, end }: ShardRange, generation: Generation): void {
-    this.#generations.fill(generation, first, end);
+  use({ first, end }: ShardRange, bank: Bank): void {
+    this.#banks.fill(bank, first, end);
   }
 
   /** The engine key of `key` in a keyspace. Valid until the next call, for any shard. */
@@ -161,13 +161,13 @@ export class EngineKeys {
   }
 
   /**
-   * The engine key in the given generation of `tail`, a keyspace and a key as a snapshot holds them. Valid until the next
+   * The engine key in the given bank of `tail`, a keyspace and a key as a snapshot holds them. Valid until the next
    * call.
    */
-  in(shard: ShardId, generation: number, tail: Uint8Array): Uint8Array {
+  in(shard: ShardId, bank: number, tail: Uint8Array): Uint8Array {
     this.#scratch[1] = shard >> 8;
     this.#scratch[2] = shard & 0xff;
-    this.#scratch[3] = generation;
+    this.#scratch[3] = bank;
     this.#scratch.set(tail, DATA_PREFIX_BYTES);
     return this.#views[tail.length] ?? this.#view(tail.length);
   }
@@ -178,10 +178,10 @@ export class EngineKeys {
     tail[0] = REPLY;
     tail.writeBigUInt64BE(BigInt(session), 1);
     tail.writeBigUInt64BE(BigInt(sequence), 9);
-    return this.in(shard, this.generation(shard), tail);
+    return this.in(shard, this.bank(shard), tail);
   }
 
-  /** The range of a keyspace in the active generation. Owned by the caller. */
+  /** The range of a keyspace in the active bank. Owned by the caller. */
   keyspaceSpan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -201,10 +201,10 @@ export class EngineKeys {
     return [this.ofPage(shard, keyspace, id, 0).slice(), this.ofPage(shard, keyspace, id + 1, 0).slice()];
   }
 
-  /** The range of one generation. Owned by the caller. */
-  span(shard: ShardId, generation: Generation): readonly [gte: Uint8Array, lt: Uint8Array] {
+  /** The range of one bank. Owned by the caller. */
+  span(shard: ShardId, bank: Bank): readonly [gte: Uint8Array, lt: Uint8Array] {
     const at = (last: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, last);
-    return [at(generation), at(generation + 1)];
+    return [at(bank), at(bank + 1)];
   }
 
   /** Writes the prefix of a keyspace's section, and returns its length. */
@@ -212,7 +212,7 @@ export class EngineKeys {
     const scratch = this.#scratch;
     scratch[1] = shard >> 8;
     scratch[2] = shard & 0xff;
-    scratch[3] = this.#generations[shard]!;
+    scratch[3] = this.#banks[shard]!;
     let at = DATA_PREFIX_BYTES;
     if (section !== undefined) scratch[at++] = section;
     if (keyspace === undefined || keyspace <= SHORT_KEYSPACE_MAX) {

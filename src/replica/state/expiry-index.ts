@@ -10,7 +10,7 @@ import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { compareBytes, concatBytes } from "../../lib/bytes.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, parseExpiryRow, SECTIONS } from "./engine-keys.ts";
-import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
+import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 
 export interface DueKeys {
   readonly shard: ShardId;
@@ -58,38 +58,39 @@ export class ExpiryIndex {
     if (before !== 0) this.#buffer.delete(this.#keys.ofExpiryRow(shard, keyspace, before, key));
     if (after === 0) return;
     this.#buffer.put(this.#keys.ofExpiryRow(shard, keyspace, after, key), NO_BYTES);
-    this.#moveBack(positionOf(shard, keyspace), after);
+    this.#moveBack(keyspaceShardOf(shard, keyspace), after);
   }
 
   /** A due key cannot be deleted now. `takeDue` returns it again after `retrySkipped`. */
-  skip(position: number, deadline: number): void {
+  skip(keyspaceShard: number, deadline: number): void {
     this.#skipped ??= new Map();
-    this.#skipped.set(position, Math.min(deadline, this.#skipped.get(position) ?? deadline));
+    this.#skipped.set(keyspaceShard, Math.min(deadline, this.#skipped.get(keyspaceShard) ?? deadline));
   }
 
   /** Makes `takeDue` return a key again, such as a hash that still has expired fields, and the keys after it. */
-  putBack(position: number, deadline: number, key: Uint8Array): void {
-    this.#moveBack(position, deadline, key);
+  putBack(keyspaceShard: number, deadline: number, key: Uint8Array): void {
+    this.#moveBack(keyspaceShard, deadline, key);
   }
 
   retrySkipped(): void {
-    for (const [position, deadline] of this.#skipped ?? []) this.#moveBack(position, deadline);
+    for (const [keyspaceShard, deadline] of this.#skipped ?? []) this.#moveBack(keyspaceShard, deadline);
     this.#skipped = undefined;
   }
 
   /** Searches the given positions from their start. A new leader must call it, because removals of an earlier term may be lost. */
-  rewind(positions: Iterable<number>): void {
+  rewind(keyspaceShards: Iterable<number>): void {
     this.#cursors.clear();
     this.#skipped = undefined;
     this.nextDeadline = Number.POSITIVE_INFINITY;
-    for (const position of positions) this.#moveBack(position, 0);
+    for (const keyspaceShard of keyspaceShards) this.#moveBack(keyspaceShard, 0);
   }
 
   /** Stops searching the positions that match. */
-  forget(matches: (position: number) => boolean): void {
-    for (const position of this.#cursors.keys()) if (matches(position)) this.#cursors.delete(position);
-    for (const position of this.#skipped?.keys() ?? [])
-      if (matches(position)) this.#skipped!.delete(position);
+  forget(matches: (keyspaceShard: number) => boolean): void {
+    for (const keyspaceShard of this.#cursors.keys())
+      if (matches(keyspaceShard)) this.#cursors.delete(keyspaceShard);
+    for (const keyspaceShard of this.#skipped?.keys() ?? [])
+      if (matches(keyspaceShard)) this.#skipped!.delete(keyspaceShard);
   }
 
   /** Some of the keys that have expired at `nowMs`. Each is returned once. The keys of a shard that `isHeld` wait for a later call. */
@@ -98,26 +99,26 @@ export class ExpiryIndex {
     const budget = { bytes: DUE_BYTES_MAX };
     this.nextDeadline = Number.POSITIVE_INFINITY;
     this.isHolding = false;
-    for (const [position, cursor] of this.#cursors) {
+    for (const [keyspaceShard, cursor] of this.#cursors) {
       if (cursor.deadline <= nowMs && budget.bytes > 0) {
-        if (isHeld(shardAt(position))) {
+        if (isHeld(shardAt(keyspaceShard))) {
           this.isHolding = true;
           this.nextDeadline = Math.min(this.nextDeadline, nowMs + HELD_RETRY_MS);
           continue;
         }
-        const found = this.#read(shardAt(position), keyspaceAt(position), cursor, nowMs, budget);
+        const found = this.#read(shardAt(keyspaceShard), keyspaceAt(keyspaceShard), cursor, nowMs, budget);
         if (found.keys.length > 0) due.push(found);
       }
-      if (cursor.deadline === Number.POSITIVE_INFINITY) this.#cursors.delete(position);
+      if (cursor.deadline === Number.POSITIVE_INFINITY) this.#cursors.delete(keyspaceShard);
       this.nextDeadline = Math.min(this.nextDeadline, cursor.deadline);
     }
     return due;
   }
 
-  #moveBack(position: number, deadline: number, key: Uint8Array = NO_BYTES): void {
-    const cursor = this.#cursors.get(position);
+  #moveBack(keyspaceShard: number, deadline: number, key: Uint8Array = NO_BYTES): void {
+    const cursor = this.#cursors.get(keyspaceShard);
     if (cursor !== undefined && (deadline - cursor.deadline || compareBytes(key, cursor.key)) > 0) return;
-    this.#cursors.set(position, { deadline, key });
+    this.#cursors.set(keyspaceShard, { deadline, key });
     this.nextDeadline = Math.min(this.nextDeadline, deadline);
   }
 

@@ -29,8 +29,8 @@ import type { GroupReader } from "../read/group-reader.ts";
 import type { Replica as HostedReplica } from "../replica.ts";
 import { SealTracker } from "../seal-tracker.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
-import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { ENGINE_LIMITS, EngineKeys } from "./engine-keys.ts";
+import { EntryEncoder, EntryReader } from "./entry-codec.ts";
 import { KeyValueMachine } from "./key-value-machine.ts";
 
 const SEED = testSeed("expiry.test.ts");
@@ -187,9 +187,9 @@ class Replica {
   }
 
   #apply({ timeMs, requests }: Omit<LogEntry, "answers">): unknown[] {
-    const batch = new CommandBatch(new EntryBuffers(4096));
+    const batch = new EntryEncoder(new EntryBuffers(4096));
     for (const request of requests) batch.add(request);
-    const reader = new CommandBatchReader();
+    const reader = new EntryReader();
     reader.open(batch.take(timeMs, logIndex(0)));
     this.logTimeMs = Math.max(this.logTimeMs, timeMs);
     reader.timeMs = this.logTimeMs;

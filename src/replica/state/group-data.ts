@@ -18,8 +18,8 @@ import type { RecentReads } from "../limits/recent-reads.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import {
+  type Bank,
   type EngineKeys,
-  type Generation,
   pageNumberOf,
   SECTIONS,
   type Section,
@@ -28,7 +28,7 @@ import {
 import { ExpiryIndex } from "./expiry-index.ts";
 import { importMarkOf, MARK_KEYSPACE } from "./import-mark.ts";
 import { type CountersDump, KeyCounters } from "./key-counters.ts";
-import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
+import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /** The revision of a group that has begun to log effects, and of the values that it had stored before. */
@@ -134,8 +134,8 @@ export class GroupData {
     upper.#watched = this.#watched.splice(at - first);
     upper.revision = this.revision;
     upper.latestDeadlineMs = this.latestDeadlineMs;
-    upper.withDependents = new Set(this.#forget((position) => shardAt(position) >= at));
-    this.counters.move((position) => shardAt(position) >= at, upper.counters);
+    upper.withDependents = new Set(this.#forget((keyspaceShard) => shardAt(keyspaceShard) >= at));
+    this.counters.move((keyspaceShard) => shardAt(keyspaceShard) >= at, upper.counters);
     this.#shards = { first, end: at };
     return upper;
   }
@@ -153,8 +153,8 @@ export class GroupData {
   }
 
   /** Changes when a Raft snapshot replaces the data. */
-  get generation(): Generation {
-    return this.#keys.generation(this.#shards.first);
+  get bank(): Bank {
+    return this.#keys.bank(this.#shards.first);
   }
 
   /**
@@ -207,7 +207,7 @@ export class GroupData {
   ): Uint8Array | undefined {
     const resident =
       snapshot === undefined
-        ? this.#buffer.residentPages.find(positionOf(shard, keyspace), id, page)
+        ? this.#buffer.residentPages.find(keyspaceShardOf(shard, keyspace), id, page)
         : undefined;
     if (resident !== undefined) return resident.value;
     return this.#lookUp(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
@@ -388,9 +388,9 @@ export class GroupData {
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
     this.watched(shard).deletedAt = this.revision;
-    const isDeleted = (position: number): boolean => {
-      const keyspace = keyspaceAt(position) ?? 0;
-      return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
+    const isDeleted = (keyspaceShard: number): boolean => {
+      const keyspace = keyspaceAt(keyspaceShard) ?? 0;
+      return shardAt(keyspaceShard) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     };
     this.counters.emptied(isDeleted);
     this.#importKind = undefined;
@@ -421,26 +421,26 @@ export class GroupData {
   }
 
   /** Removes positions from `withDependents`, and returns them. */
-  #forget(matches: (position: number) => boolean): readonly number[] {
-    const positions = [...this.withDependents].filter(matches);
-    for (const position of positions) this.withDependents.delete(position);
+  #forget(matches: (keyspaceShard: number) => boolean): readonly number[] {
+    const keyspaceShards = [...this.withDependents].filter(matches);
+    for (const keyspaceShard of keyspaceShards) this.withDependents.delete(keyspaceShard);
     this.expiry.forget(matches);
-    return positions;
+    return keyspaceShards;
   }
 
   #applyToPages(mutation: PageMutation): void {
     const { shard, keyspace, id } = mutation;
     const keys = this.#keys;
-    const position = positionOf(shard, keyspace);
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
     const { residentPages } = this.#buffer;
     switch (mutation.kind) {
       case "putPage":
-        this.withDependents.add(position);
-        residentPages.delete(position, id, mutation.page);
+        this.withDependents.add(keyspaceShard);
+        residentPages.delete(keyspaceShard, id, mutation.page);
         this.#buffer.put(keys.ofPage(shard, keyspace, id, mutation.page), mutation.value);
         return;
       case "editPage":
-        (residentPages.find(position, id, mutation.page) ?? this.#load(mutation)).apply(mutation, 0);
+        (residentPages.find(keyspaceShard, id, mutation.page) ?? this.#load(mutation)).apply(mutation, 0);
         for (const { value } of mutation.splices) this.#buffer.absorbedBytes += ABSORBED_BYTES + value.length;
         return;
       case "deletePage":
@@ -448,12 +448,12 @@ export class GroupData {
         return;
       case "deletePages":
         if (mutation.end > SINGLE_DELETES_MAX) {
-          residentPages.deleteAll(position, id);
+          residentPages.deleteAll(keyspaceShard, id);
           this.#buffer.deleteRange(...keys.pageSpan(shard, keyspace, id), true);
         } else for (let page = 0; page < mutation.end; page++) this.#deletePage(mutation, page);
         return;
       case "copyPages": {
-        this.withDependents.add(position);
+        this.withDependents.add(keyspaceShard);
         for (const [page, value] of this.pages(mutation.fromShard, keyspace, mutation.fromId, 0)) {
           this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
           this.rewrittenBytes += value.length;
@@ -470,11 +470,11 @@ export class GroupData {
     const value = this.getPage(shard, keyspace, id, page);
     const engineKey = this.#keys.ofPage(shard, keyspace, id, page);
     this.rewrittenBytes += value.length;
-    return this.#buffer.residentPages.add(positionOf(shard, keyspace), id, page, engineKey, value);
+    return this.#buffer.residentPages.add(keyspaceShardOf(shard, keyspace), id, page, engineKey, value);
   }
 
   #deletePage({ shard, keyspace, id }: PageMutation, page: number): void {
-    this.#buffer.residentPages.delete(positionOf(shard, keyspace), id, page);
+    this.#buffer.residentPages.delete(keyspaceShardOf(shard, keyspace), id, page);
     this.#buffer.delete(this.#keys.ofPage(shard, keyspace, id, page));
   }
 
@@ -518,7 +518,7 @@ export class GroupData {
     const deadline = firstDeadlineOfKey(keyDeadline, fields);
     // Below feature level 3, the engine expires values by itself.
     if (indexed === deadline || this.revision === 0) return;
-    this.withDependents.add(positionOf(mutation.shard, mutation.keyspace));
+    this.withDependents.add(keyspaceShardOf(mutation.shard, mutation.keyspace));
     this.expiry.update(mutation, indexed, deadline);
   }
 }

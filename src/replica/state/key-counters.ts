@@ -4,13 +4,13 @@ import type { StoredEntry } from "../../storage/engine.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, partsOf, shardOfEngineKey } from "./engine-keys.ts";
 import { type CounterDump, KeyCounter } from "./key-counter.ts";
-import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
+import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 
 /** A counter makes each write look up the value that it replaces. So it is dropped after this much log time without a use. */
 export const UNUSED_MS_MAX = 10 * 60_000;
 
 /** For each position, its counter. */
-export type CountersDump = readonly (readonly [position: number, ...CounterDump])[];
+export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
 /**
  * The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). Those of keyspaces with a size limit are kept for
@@ -36,27 +36,27 @@ export class KeyCounters {
   }
 
   find(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter | undefined {
-    return this.isEmpty ? undefined : this.#counters.get(positionOf(shard, keyspace));
+    return this.isEmpty ? undefined : this.#counters.get(keyspaceShardOf(shard, keyspace));
   }
 
   /** Starts the counter if there is none, and keeps it for `UNUSED_MS_MAX`. */
   use(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
-    const position = positionOf(shard, keyspace);
-    if (!this.#isKept(position)) this.#usedAtMs.set(position, undefined);
-    return this.#counters.get(position) ?? this.#create(position);
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
+    if (!this.#isKept(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
+    return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
   }
 
   /** Starts the counter if there is none, and keeps it until `release`. */
   keep(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
-    const position = positionOf(shard, keyspace);
-    this.#usedAtMs.delete(position);
-    return this.#counters.get(position) ?? this.#create(position);
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
+    this.#usedAtMs.delete(keyspaceShard);
+    return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
   }
 
   /** Makes the kept counters of the positions that match temporary. */
-  release(matches: (position: number) => boolean): void {
-    for (const position of this.#counters.keys())
-      if (this.#isKept(position) && matches(position)) this.#usedAtMs.set(position, undefined);
+  release(matches: (keyspaceShard: number) => boolean): void {
+    for (const keyspaceShard of this.#counters.keys())
+      if (this.#isKept(keyspaceShard) && matches(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
   }
 
   /** Whether `beforeWrite` will look up the key. */
@@ -76,56 +76,61 @@ export class KeyCounters {
   /** To be called for each log entry, with its time. */
   dropUnused(logMs: number): void {
     if (this.#usedAtMs.size === 0) return;
-    for (const [position, usedAtMs] of this.#usedAtMs) {
-      if (usedAtMs === undefined) this.#usedAtMs.set(position, logMs);
-      else if (logMs - usedAtMs > UNUSED_MS_MAX) this.#remove(position);
+    for (const [keyspaceShard, usedAtMs] of this.#usedAtMs) {
+      if (usedAtMs === undefined) this.#usedAtMs.set(keyspaceShard, logMs);
+      else if (logMs - usedAtMs > UNUSED_MS_MAX) this.#remove(keyspaceShard);
     }
   }
 
   /** All keys of the positions that match were deleted. */
-  emptied(matches: (position: number) => boolean): void {
-    for (const position of [...this.#counters.keys()].filter(matches)) {
-      const isKept = this.#isKept(position);
-      this.#remove(position);
-      if (isKept) this.#create(position).restore();
+  emptied(matches: (keyspaceShard: number) => boolean): void {
+    for (const keyspaceShard of [...this.#counters.keys()].filter(matches)) {
+      const isKept = this.#isKept(keyspaceShard);
+      this.#remove(keyspaceShard);
+      if (isKept) this.#create(keyspaceShard).restore();
     }
   }
 
   /** Gives the counters of the positions that match to `heir`. */
-  move(matches: (position: number) => boolean, heir: KeyCounters): void {
-    for (const [position, counter] of this.#counters) {
-      if (!matches(position)) continue;
-      heir.#counters.set(position, counter);
-      if (!this.#isKept(position)) heir.#usedAtMs.set(position, this.#usedAtMs.get(position));
-      this.#remove(position);
+  move(matches: (keyspaceShard: number) => boolean, heir: KeyCounters): void {
+    for (const [keyspaceShard, counter] of this.#counters) {
+      if (!matches(keyspaceShard)) continue;
+      heir.#counters.set(keyspaceShard, counter);
+      if (!this.#isKept(keyspaceShard)) heir.#usedAtMs.set(keyspaceShard, this.#usedAtMs.get(keyspaceShard));
+      this.#remove(keyspaceShard);
     }
   }
 
   dump(): CountersDump {
-    return [...this.#counters].flatMap(([position, counter]) =>
-      counter.isComplete && this.#isKept(position) ? [[position, ...counter.dump()] as const] : [],
+    return [...this.#counters].flatMap(([keyspaceShard, counter]) =>
+      counter.isComplete && this.#isKept(keyspaceShard) ? [[keyspaceShard, ...counter.dump()] as const] : [],
     );
   }
 
   /** Replaces all counters. */
   restore(dump: CountersDump = []): void {
-    for (const position of this.#counters.keys()) this.#remove(position);
-    for (const [position, ...counter] of dump) this.#create(position).restore(counter);
+    for (const keyspaceShard of this.#counters.keys()) this.#remove(keyspaceShard);
+    for (const [keyspaceShard, ...counter] of dump) this.#create(keyspaceShard).restore(counter);
   }
 
-  #isKept(position: number): boolean {
-    return this.#counters.has(position) && !this.#usedAtMs.has(position);
+  #isKept(keyspaceShard: number): boolean {
+    return this.#counters.has(keyspaceShard) && !this.#usedAtMs.has(keyspaceShard);
   }
 
-  #create(position: number): KeyCounter {
-    const counter = new KeyCounter(shardAt(position), keyspaceAt(position), this.#keys, this.#buffer);
-    this.#counters.set(position, counter);
+  #create(keyspaceShard: number): KeyCounter {
+    const counter = new KeyCounter(
+      shardAt(keyspaceShard),
+      keyspaceAt(keyspaceShard),
+      this.#keys,
+      this.#buffer,
+    );
+    this.#counters.set(keyspaceShard, counter);
     return counter;
   }
 
-  #remove(position: number): void {
-    this.#counters.delete(position);
-    this.#usedAtMs.delete(position);
+  #remove(keyspaceShard: number): void {
+    this.#counters.delete(keyspaceShard);
+    this.#usedAtMs.delete(keyspaceShard);
     this.version++;
   }
 }

@@ -13,8 +13,8 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
-import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { EngineKeys } from "./engine-keys.ts";
+import { EntryEncoder, EntryReader } from "./entry-codec.ts";
 import { KeyValueMachine } from "./key-value-machine.ts";
 import type { KeyspaceMetadata } from "./keyspaces.ts";
 
@@ -26,13 +26,13 @@ const keys = new EngineKeys();
 function setUp(engine = new MemoryEngine()) {
   const buffer = new ApplyBuffer(engine);
   const machine = KeyValueMachine.create(shardRange(2), buffer, keys, { sessionLimits: LIMITS });
-  const reader = new CommandBatchReader();
+  const reader = new EntryReader();
   return {
     machine,
     engine,
     /** Applies one entry of these commands. */
     apply: (timeMs: number, ...commands: LogCommand[]) => {
-      const batch = new CommandBatch(new EntryBuffers(1024));
+      const batch = new EntryEncoder(new EntryBuffers(1024));
       for (const command of commands) batch.add(command);
       reader.open(batch.take(timeMs, logIndex(0)));
       const answers: ClientResponse[] = [];
@@ -154,9 +154,9 @@ test("shards do not see each other's keys", () => {
   const other = KeyValueMachine.create(shardRange(3), new ApplyBuffer(engine), keys, {
     sessionLimits: LIMITS,
   });
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   batch.add(remove("a"));
-  const reader = new CommandBatchReader();
+  const reader = new EntryReader();
   reader.open(batch.take(2, logIndex(0)));
   const answers: ClientResponse[] = [];
   other.apply(reader, { resolve: (response) => void answers.push(response) });

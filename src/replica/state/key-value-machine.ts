@@ -1,7 +1,7 @@
 /**
  * The state machine of a group: what the committed entries of its Raft log do to keys and values.
  *
- * An entry holds a batch of records (`command-batch.ts`) and its log time. The leader has executed the commands already
+ * An entry holds a list of records (`entry-codec.ts`) and its log time. The leader has executed the commands already
  * (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the client's session. The machine stores
  * both and decides nothing. Entries from below feature level 3 hold commands, which `../legacy` turns into the same mutations.
  *
@@ -34,8 +34,8 @@ import { CommitRecords } from "../locks/commit-records.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import { type LocksDump, NO_LOCKS } from "../locks/locks-dump.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
-import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
+import type { EntryReader } from "./entry-codec.ts";
 import { GroupData } from "./group-data.ts";
 import { GroupSessions } from "./group-sessions.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
@@ -118,7 +118,7 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /** Applies one committed entry. `receiver` is set only on the node that proposed the entry, where clients wait for responses. */
-  apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void {
+  apply(commands: EntryReader, receiver: ResponseReceiver | undefined): void {
     const { timeMs } = commands;
     const { data } = this;
     const isOwn = receiver !== undefined;

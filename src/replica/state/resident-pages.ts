@@ -8,7 +8,7 @@ const SLACK_FRAMES = 128;
 /** Room for one page. Frames are reused. */
 class Frame implements BufferSource {
   readonly #buffer = newBuffer(BUFFER_BYTES);
-  position = 0;
+  keyspaceShard = 0;
   id = 0;
   page = 0;
   engineKey: Uint8Array | undefined = undefined;
@@ -43,24 +43,30 @@ export class ResidentPages {
     return this.#frames.size;
   }
 
-  /** `position`: see `positionOf`. */
-  find(position: number, id: number, page: number): EditedEntry | undefined {
-    const frame = this.#frameOf(position, id, page);
+  /** `keyspaceShard`: see `keyspaceShardOf`. */
+  find(keyspaceShard: number, id: number, page: number): EditedEntry | undefined {
+    const frame = this.#frameOf(keyspaceShard, id, page);
     if (frame === undefined) return undefined;
     frame.isUsed = true;
     return frame.entry;
   }
 
   /** Makes a page resident that is not. `engineKey` and `value` are borrowed. */
-  add(position: number, id: number, page: number, engineKey: Uint8Array, value: Uint8Array): EditedEntry {
+  add(
+    keyspaceShard: number,
+    id: number,
+    page: number,
+    engineKey: Uint8Array,
+    value: Uint8Array,
+  ): EditedEntry {
     const frame = this.#spare.pop() ?? new Frame();
-    frame.position = position;
+    frame.keyspaceShard = keyspaceShard;
     frame.id = id;
     frame.page = page;
     frame.engineKey = engineKey.slice();
     frame.entry = new EditedEntry(plainEntry(value, 0), frame);
     frame.isUsed = false;
-    const hash = hashOfPage(position, id, page);
+    const hash = hashOfPage(keyspaceShard, id, page);
     const other = this.#frames.get(hash);
     if (other !== undefined) this.#evict(other);
     this.#frames.set(hash, frame);
@@ -68,15 +74,15 @@ export class ResidentPages {
   }
 
   /** Drops a page without writing it. */
-  delete(position: number, id: number, page: number): void {
-    const frame = this.#frameOf(position, id, page);
+  delete(keyspaceShard: number, id: number, page: number): void {
+    const frame = this.#frameOf(keyspaceShard, id, page);
     if (frame !== undefined) this.#free(frame);
   }
 
   /** Drops all pages of a collection without writing them. */
-  deleteAll(position: number, id: number): void {
+  deleteAll(keyspaceShard: number, id: number): void {
     for (const frame of this.#frames.values())
-      if (frame.id === id && frame.position === position) this.#free(frame);
+      if (frame.id === id && frame.keyspaceShard === keyspaceShard) this.#free(frame);
   }
 
   /**
@@ -99,9 +105,11 @@ export class ResidentPages {
     for (const frame of this.#frames.values()) this.#evict(frame);
   }
 
-  #frameOf(position: number, id: number, page: number): Frame | undefined {
-    const frame = this.#frames.get(hashOfPage(position, id, page));
-    return frame?.page === page && frame.id === id && frame.position === position ? frame : undefined;
+  #frameOf(keyspaceShard: number, id: number, page: number): Frame | undefined {
+    const frame = this.#frames.get(hashOfPage(keyspaceShard, id, page));
+    return frame?.page === page && frame.id === id && frame.keyspaceShard === keyspaceShard
+      ? frame
+      : undefined;
   }
 
   #evict(frame: Frame): void {
@@ -110,7 +118,7 @@ export class ResidentPages {
   }
 
   #free(frame: Frame): void {
-    this.#frames.delete(hashOfPage(frame.position, frame.id, frame.page));
+    this.#frames.delete(hashOfPage(frame.keyspaceShard, frame.id, frame.page));
     frame.entry = undefined;
     // The slack serves the pages that the next entries add before `trim`.
     if (this.count + this.#spare.length < this.#pagesMax + SLACK_FRAMES) this.#spare.push(frame);
@@ -118,6 +126,6 @@ export class ResidentPages {
 }
 
 /** A 32-bit integer, which is the fastest key of a map. The pages of one collection never collide, and those of two rarely. */
-export function hashOfPage(position: number, id: number, page: number): number {
-  return (Math.imul(Math.imul(position, 0x85eb_ca6b) ^ id, 0x9e37_79b1) + page) | 0;
+export function hashOfPage(keyspaceShard: number, id: number, page: number): number {
+  return (Math.imul(Math.imul(keyspaceShard, 0x85eb_ca6b) ^ id, 0x9e37_79b1) + page) | 0;
 }

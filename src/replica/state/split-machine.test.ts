@@ -10,8 +10,8 @@ import { TRUE } from "../../data/responses.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
-import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { EngineKeys } from "./engine-keys.ts";
+import { EntryEncoder, EntryReader } from "./entry-codec.ts";
 import { KeyValueMachine } from "./key-value-machine.ts";
 import { DEFAULT_SESSION_LIMITS } from "./sessions.ts";
 
@@ -27,10 +27,10 @@ function setUp(sessionLimits = DEFAULT_SESSION_LIMITS) {
   return { machine, buffer };
 }
 
-function apply(machine: KeyValueMachine, fill: (batch: CommandBatch) => void): void {
-  const batch = new CommandBatch(new EntryBuffers(1024));
+function apply(machine: KeyValueMachine, fill: (batch: EntryEncoder) => void): void {
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   fill(batch);
-  const reader = new CommandBatchReader();
+  const reader = new EntryReader();
   reader.open(batch.take(1, logIndex(0)));
   machine.apply(reader, undefined);
 }

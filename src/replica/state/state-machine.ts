@@ -1,6 +1,6 @@
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { LockTable } from "../locks/lock-table.ts";
-import type { CommandBatchReader } from "./command-batch.ts";
+import type { EntryReader } from "./entry-codec.ts";
 
 /** Receives, in order, the responses that only apply can compute: the id of a new session, and the results of legacy commands. */
 export interface ResponseReceiver {
@@ -19,7 +19,7 @@ export interface StateMachine {
   /** The system group has none. */
   readonly locks?: Pick<LockTable, "releases">;
   /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */
-  apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void;
+  apply(commands: EntryReader, receiver: ResponseReceiver | undefined): void;
   /** Gives the engine the applied data that it lacks, because it is about to seal its memtable. */
   beforeSeal?(): void;
   /** The state outside of the engine's keys, as plain data for `restore`. */

@@ -10,7 +10,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import { CommandBatch } from "../state/command-batch.ts";
+import { EntryEncoder } from "../state/entry-codec.ts";
 
 const SEED = testSeed("executor.test.ts");
 const MIB = 1024 * 1024;
@@ -215,7 +215,7 @@ test("an applied splice invalidates a watch token", () => {
 test("the retry of a put logs nothing", () => {
   const { executor, machine } = laggingLeader();
   const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   executor.beginEntry(1, 1);
   executor.execute(shardId(1), PUT, stamp, batch);
   const { byteLength } = batch;
@@ -232,7 +232,7 @@ test("at level 2, a command sees a native write that precedes it in its entry", 
   const runner = { waiters: NO_WAITERS, declaredKeys: () => [], beginsByAdding: () => true, run };
   const { legacy } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
   const requests = [PUT, { kind: "call", stamp: NO_SESSION } as Call];
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   expect(legacy.takes(requests.map((request) => ({ request })))).toBe(true);
   legacy.beginEntry(1, 1);
   for (const request of requests) legacy.execute(shardId(1), request, NO_SESSION, batch);

@@ -41,25 +41,25 @@ import type { GroupLimits } from "../limits/group-limits.ts";
 import type { LimitedKeyspace } from "../limits/limited-keyspace.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { type OpenEntry, Participant } from "../locks/participant.ts";
-import type { CommandBatch } from "../state/command-batch.ts";
+import type { EntryEncoder } from "../state/entry-codec.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { hasImportMark } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import {
-  type BatchWrite,
   type CoordinatorWrite,
+  type CrossGroupWrite,
   type GroupWrite,
-  isBatchWrite,
+  isCrossGroupWrite,
   nativeKeysOf,
   needsRoom,
 } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
-import { RestoreSteps } from "./restore-steps.ts";
+import { RestoreExecutor } from "./restore-executor.ts";
 import { WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
@@ -92,7 +92,7 @@ export interface EntryBuilder {
     home: ShardId,
     request: GroupWrite,
     stamp: SessionStamp,
-    batch: CommandBatch,
+    encoder: EntryEncoder,
     mayMiss?: boolean,
   ): WriteResponse | undefined;
   /** The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met obstacles. */
@@ -114,7 +114,7 @@ export class Executor implements EntryBuilder {
   readonly #deps: ExecutorDependencies;
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
-  readonly #restore: RestoreSteps;
+  readonly #restore: RestoreExecutor;
   readonly #completions = new PendingCompletions();
   readonly #entries: PendingEntry[] = [];
   #participant: Participant | undefined;
@@ -128,7 +128,7 @@ export class Executor implements EntryBuilder {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
-    this.#restore = new RestoreSteps(deps.machine, this.#overlay, deps.restore);
+    this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore);
   }
 
   get isFull(): boolean {
@@ -164,18 +164,18 @@ export class Executor implements EntryBuilder {
     home: ShardId,
     request: GroupWrite,
     stamp: SessionStamp,
-    batch: CommandBatch,
+    encoder: EntryEncoder,
     mayMiss = false,
   ): WriteResponse | undefined {
     if (request.kind === "openSession") {
-      batch.add(request);
+      encoder.add(request);
       return undefined;
     }
     if (mayMiss && request.kind === "lockKeys" && this.#misses(request)) return ON_DISK;
-    const before = batch.byteLength;
-    if (isBatchWrite(request)) {
-      const response = this.#executeBatchWrite(request, batch);
-      this.#count(batch.byteLength - before + replyBytesOf(response));
+    const before = encoder.byteLength;
+    if (isCrossGroupWrite(request)) {
+      const response = this.#executeCrossGroup(request, encoder);
+      this.#count(encoder.byteLength - before + replyBytesOf(response));
       return response;
     }
     const transaction = this.#transaction;
@@ -193,17 +193,17 @@ export class Executor implements EntryBuilder {
         request.kind !== "restoreData" && this.#deps.machine.data.importKind === "readOnly";
       response =
         request.kind === "restoreData"
-          ? this.#executeRestore(request, stamp, batch)
-          : this.#execute(request, stamp, batch);
+          ? this.#executeRestore(request, stamp, encoder)
+          : this.#execute(request, stamp, encoder);
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
       const obstacle = transaction.scope.takeObstacle();
       if (mustRunAgain(obstacle)) response = obstacle!;
-      this.#log(stamp, response, batch);
+      this.#log(stamp, response, encoder);
     }
     if (transaction.scope.hasMissed) this.#prefetchKeys(request);
-    this.#count(batch.byteLength - before + transaction.editedBytes + replyBytesOf(response));
+    this.#count(encoder.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
     return response;
   }
@@ -211,7 +211,7 @@ export class Executor implements EntryBuilder {
   /** The keyspace for whose eviction or pending writes the request must wait. */
   lackingRoomFor(request: GroupWrite): LimitedKeyspace | undefined {
     const { limits, runner } = this.#deps;
-    if (isBatchWrite(request) || request.kind === "openSession" || request.kind === "restoreData")
+    if (isCrossGroupWrite(request) || request.kind === "openSession" || request.kind === "restoreData")
       return undefined;
     const limited = limits?.of(request.keyspace);
     return limited !== undefined && limited.roomBytes <= 0 && needsRoom(request, runner)
@@ -265,11 +265,11 @@ export class Executor implements EntryBuilder {
   /** Undoes `takeDueKeys`. */
   putBackDueKeys(due: readonly DueKeys[]): void {
     for (const { shard, keyspace, keys, firstDeadline } of due)
-      this.#deps.machine.data.expiry.putBack(positionOf(shard, keyspace), firstDeadline, keys[0]!);
+      this.#deps.machine.data.expiry.putBack(keyspaceShardOf(shard, keyspace), firstDeadline, keys[0]!);
   }
 
   /** Adds the deletion of expired keys and fields to the current entry. */
-  expire(due: readonly DueKeys[], batch: CommandBatch): void {
+  expire(due: readonly DueKeys[], encoder: EntryEncoder): void {
     const { expiry } = this.#deps.machine.data;
     const budget = removalBudget();
     for (const { shard, keyspace, keys } of due) {
@@ -279,16 +279,16 @@ export class Executor implements EntryBuilder {
         if (!isLocked && !this.#transaction.removeExpired(key, budget)) continue;
         const entry = this.#overlay.get(shard, keyspace, key);
         const deadline = entry === undefined ? 0 : firstDeadlineOf(entry);
-        if (!isLocked) expiry.putBack(positionOf(shard, keyspace), deadline, key);
-        else if (deadline !== 0) expiry.skip(positionOf(shard, keyspace), deadline);
+        if (!isLocked) expiry.putBack(keyspaceShardOf(shard, keyspace), deadline, key);
+        else if (deadline !== 0) expiry.skip(keyspaceShardOf(shard, keyspace), deadline);
       }
-      this.#log(NO_SESSION, TRUE, batch);
+      this.#log(NO_SESSION, TRUE, encoder);
       this.#announce();
     }
   }
 
   /** Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes that it frees; `undefined`: all are in use. */
-  evict({ limited, victims }: Choice, batch: CommandBatch): number | undefined {
+  evict({ limited, victims }: Choice, encoder: EntryEncoder): number | undefined {
     const { data } = this.#deps.machine;
     const { keyspace } = limited.part;
     const transaction = this.#transaction;
@@ -305,7 +305,7 @@ export class Executor implements EntryBuilder {
         bytes = (bytes ?? 0) + victim.bytes;
         this.#deps.limits!.settings.evicted(keyspace);
       }
-      this.#log(NO_SESSION, TRUE, batch);
+      this.#log(NO_SESSION, TRUE, encoder);
       this.#announce();
     }
     return bytes;
@@ -339,7 +339,7 @@ export class Executor implements EntryBuilder {
     expiry.rewind(latestDeadlineMs > 0 ? withDependents : []);
   }
 
-  #execute(request: DataWrite | Call, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
+  #execute(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;
     // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to different groups.
@@ -347,20 +347,20 @@ export class Executor implements EntryBuilder {
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
     const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
-    if (scope.needsPin && !machine.isPinned && !mustRunAgain(response)) batch.add(machine.pinCommand);
-    this.#log(stamp, response, batch);
+    if (scope.needsPin && !machine.isPinned && !mustRunAgain(response)) encoder.add(machine.pinCommand);
+    this.#log(stamp, response, encoder);
     return response;
   }
 
-  #executeRestore(request: RestoreData, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
+  #executeRestore(request: RestoreData, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
     if (known !== undefined) return known;
     // A restore needs an empty cluster. While keys are locked, a committed transaction across groups may still write them.
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
     // A restore writes to the overlay directly, so the kept collections would become outdated.
     this.#transaction.forgetCollections();
-    const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, batch);
-    this.#log(stamp, step.response, batch, step.revision);
+    const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
+    this.#log(stamp, step.response, encoder, step.revision);
     // During a restore, collections may lack pages. Announce a flush, which wakes the blocked clients now, so that the group refuses their
     // repeated commands.
     this.#unannounced =
@@ -369,15 +369,15 @@ export class Executor implements EntryBuilder {
     return step.response;
   }
 
-  #executeBatchWrite(request: BatchWrite, batch: CommandBatch): WriteResponse {
+  #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {
     const { machine, runner, log, limits } = this.#deps;
     // A restore counts its mutations by the group's revision, which a commit would raise.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
     // At revision 0, the group would store its state in an older format that has no room for locks. An empty record raises the revision.
-    if (machine.data.revision === 0) this.#add(batch, this.#revision, undefined);
-    if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, batch);
+    if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
+    if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({
       machine,
       overlay: this.#overlay,
@@ -385,7 +385,7 @@ export class Executor implements EntryBuilder {
       log,
       limits,
     });
-    const entry = this.#openEntry(batch);
+    const entry = this.#openEntry(encoder);
     // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release the locks without the
     // transaction's mutations.
     if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
@@ -396,27 +396,27 @@ export class Executor implements EntryBuilder {
     }
   }
 
-  #executeForCoordinator({ commands, commit }: CoordinatorWrite, batch: CommandBatch): WriteResponse {
-    const entry = this.#openEntry(batch);
+  #executeForCoordinator({ commands, commit }: CoordinatorWrite, encoder: EntryEncoder): WriteResponse {
+    const entry = this.#openEntry(encoder);
     for (const command of commands) entry.add(command);
     if (commit === undefined) return TRUE;
-    this.#add(batch, Math.max(this.#revision, commit.revision), undefined);
-    for (const completion of commit.completions) this.#add(batch, this.#revision, completion);
+    this.#add(encoder, Math.max(this.#revision, commit.revision), undefined);
+    for (const completion of commit.completions) this.#add(encoder, this.#revision, completion);
     return TRUE;
   }
 
-  #openEntry(batch: CommandBatch): OpenEntry {
+  #openEntry(encoder: EntryEncoder): OpenEntry {
     const transaction = this.#transaction;
     return {
       timeMs: transaction.nowMs,
       add: (command) => {
-        if (!batch.add({ kind: "batchCommand", command }))
+        if (!encoder.add({ kind: "batchCommand", command }))
           broken(`the command ${command.kind} does not fit into an entry`);
       },
       write: (shard, keyspace, work) => {
         transaction.begin(shard, keyspace, this.#revision + 1, this.#deps.layout, Number.POSITIVE_INFINITY);
         work(transaction);
-        this.#log(NO_SESSION, TRUE, batch);
+        this.#log(NO_SESSION, TRUE, encoder);
         this.#announce();
       },
     };
@@ -438,14 +438,14 @@ export class Executor implements EntryBuilder {
    * Adds the transaction's effects to the entry. A request with a session is logged even if it changed nothing, so that the session stores
    * its response. Otherwise a retry would run again, see later writes, and might get another result.
    */
-  #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch, restoredRevision?: number): void {
+  #log(stamp: SessionStamp, response: WriteResponse, encoder: EntryEncoder, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
     const isRemembered = stamp.session !== 0 && !mustRunAgain(response);
     const completion = isRemembered ? { shard: transaction.scope.home, stamp, response } : undefined;
     const revision =
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
-    if (mutations.length > 0 || isRemembered) this.#add(batch, revision, completion, mutations);
+    if (mutations.length > 0 || isRemembered) this.#add(encoder, revision, completion, mutations);
     else this.#revision = revision;
     if (mutations.length > 0)
       this.#deps.limits?.of(transaction.keyspace)?.executed(revision, transaction.addedBytes);
@@ -453,12 +453,12 @@ export class Executor implements EntryBuilder {
   }
 
   #add(
-    batch: CommandBatch,
+    encoder: EntryEncoder,
     revision: number,
     completion: Completion | undefined,
     mutations: readonly Mutation[] = [],
   ): void {
-    if (!batch.add({ kind: "effects", revision, completion, mutations }))
+    if (!encoder.add({ kind: "effects", revision, completion, mutations }))
       throw transactionTooLarge(CALL_BYTES_MAX);
     this.#revision = revision;
     if (completion === undefined) return;

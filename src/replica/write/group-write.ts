@@ -9,10 +9,10 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { type DataWrite, mayAddData } from "../../data/requests.ts";
 
 /** What the write queue of a group takes. */
-export type GroupWrite = WriteRequest | BatchWrite;
+export type GroupWrite = WriteRequest | CrossGroupWrite;
 
 /** The steps of a transaction across groups. They have no session, and the queue never refuses them, because other writes wait for them. */
-export type BatchWrite = LockKeys | FinishBatch | CoordinatorWrite;
+export type CrossGroupWrite = LockKeys | FinishBatch | CoordinatorWrite;
 
 /** What the coordinator adds to the log of its own group. All of it goes into one entry. */
 export interface CoordinatorWrite {
@@ -64,13 +64,13 @@ export function needsRoom(write: DataWrite | Call, runner: Pick<CommandRunner, "
   }
 }
 
-export function isBatchWrite(write: { readonly kind: string }): write is BatchWrite {
+export function isCrossGroupWrite(write: { readonly kind: string }): write is CrossGroupWrite {
   const { kind } = write;
   return kind === "lockKeys" || kind === "finishBatch" || kind === "coordinatorWrite";
 }
 
 /** The log time that the entry of a write must have at least. */
-export function earliestTimeOf(write: BatchWrite): number {
+export function earliestTimeOf(write: CrossGroupWrite): number {
   if (write.kind === "lockKeys") return 0;
   return write.kind === "finishBatch" ? write.commitMs : (write.commit?.timeMs ?? 0);
 }

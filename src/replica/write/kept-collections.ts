@@ -2,7 +2,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "./overlay.ts";
 
 /** The bound of `KeptPages` leaves no room for a longer name. */
@@ -17,7 +17,7 @@ const KEY_BYTES_MAX = 512;
 export class KeptCollections {
   readonly #pages: KeptPages;
   readonly #names: Pick<Overlay, "nameOf">;
-  /** By `positionOf`, and by key. Created on demand, because most of a thousand groups may never need it. */
+  /** By `keyspaceShardOf`, and by key. Created on demand, because most of a thousand groups may never need it. */
   #collections: Map<number, Map<string, DecodedCollection>> | undefined;
 
   constructor(pages: KeptPages, names: Pick<Overlay, "nameOf">) {
@@ -27,7 +27,7 @@ export class KeptCollections {
 
   /** The collection may have expired. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
-    const found = this.#collections?.get(positionOf(shard, keyspace))?.get(this.#names.nameOf(key));
+    const found = this.#collections?.get(keyspaceShardOf(shard, keyspace))?.get(this.#names.nameOf(key));
     if (found === undefined || found.isEdited) return undefined;
     found.root.isUsed = true;
     return found;
@@ -37,12 +37,12 @@ export class KeptCollections {
     // The eviction of its root removes a collection from this cache.
     this.#pages.add(decoded.root, decoded);
     if (key.length > KEY_BYTES_MAX) return;
-    const position = positionOf(shard, keyspace);
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
     this.#collections ??= new Map();
-    let byKey = this.#collections.get(position);
+    let byKey = this.#collections.get(keyspaceShard);
     if (byKey === undefined) {
       byKey = new Map();
-      this.#collections.set(position, byKey);
+      this.#collections.set(keyspaceShard, byKey);
     }
     decoded.keptIn = byKey;
     decoded.name = this.#names.nameOf(key);
@@ -51,7 +51,7 @@ export class KeptCollections {
 
   /** Follows a mutation that no open collection has made. */
   changed(mutation: Mutation, revision: number): void {
-    const byKey = this.#collections?.get(positionOf(mutation.shard, mutation.keyspace));
+    const byKey = this.#collections?.get(keyspaceShardOf(mutation.shard, mutation.keyspace));
     if (byKey === undefined || byKey.size === 0) return;
     const { kind } = mutation;
     if (kind === "clear") byKey.clear();

@@ -9,7 +9,7 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { missingPage } from "../state/group-data.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { PendingPages } from "./pending-pages.ts";
 import { PendingValue } from "./pending-value.ts";
 import type { StoredKeys } from "./stored-keys.ts";
@@ -43,7 +43,7 @@ export class Overlay {
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
-  /** By `positionOf`. */
+  /** By `keyspaceShardOf`. */
   readonly #index = new Map<number, PendingKeyspace>();
   #pages: PendingPages | undefined;
   /** How many mutations `#index` and `#pages` include. */
@@ -77,7 +77,7 @@ export class Overlay {
   /** Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it must delete. */
   mayHaveDependents(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
     const { revision, withDependents } = this.#data;
-    return this.#dependentsRevision > revision || withDependents.has(positionOf(shard, keyspace));
+    return this.#dependentsRevision > revision || withDependents.has(keyspaceShardOf(shard, keyspace));
   }
 
   /** Rolls back all mutations except the first `length`. */
@@ -196,7 +196,7 @@ export class Overlay {
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
     this.#updateIndex();
-    return this.#index.get(positionOf(shard, keyspace));
+    return this.#index.get(keyspaceShardOf(shard, keyspace));
   }
 
   #updateIndex(): void {
@@ -204,7 +204,7 @@ export class Overlay {
       const mutation = this.#mutations[this.#indexed]!;
       const revision = this.#revisions[this.#indexed]!;
       if (mutation.kind === "clear")
-        this.#index.set(positionOf(mutation.shard, mutation.keyspace), {
+        this.#index.set(keyspaceShardOf(mutation.shard, mutation.keyspace), {
           entries: new Map(),
           clearedAt: revision,
         });
@@ -214,10 +214,10 @@ export class Overlay {
 
   #addToIndex(mutation: KeyMutation, revision: number): void {
     const { shard, keyspace, key } = mutation;
-    let pending = this.#index.get(positionOf(shard, keyspace));
+    let pending = this.#index.get(keyspaceShardOf(shard, keyspace));
     if (pending === undefined) {
       pending = { entries: new Map(), clearedAt: undefined };
-      this.#index.set(positionOf(shard, keyspace), pending);
+      this.#index.set(keyspaceShardOf(shard, keyspace), pending);
     }
     const { entries } = pending;
     const name = this.nameOf(key);

@@ -3,7 +3,7 @@ import type { PageMutation } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { plainEntry } from "../../data/edited-entry.ts";
 import { missingPage } from "../state/group-data.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { PendingValue } from "./pending-value.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
@@ -29,7 +29,7 @@ export class PendingPages {
 
   /** Borrowed until the next read. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array | undefined {
-    const pending = this.#collections.get(positionOf(shard, keyspace))?.get(id);
+    const pending = this.#collections.get(keyspaceShardOf(shard, keyspace))?.get(id);
     if (pending === undefined) return this.#data.findPage(shard, keyspace, id, page);
     return this.#pending(pending, keyspace, page) ?? this.#applied(pending, keyspace, page);
   }
@@ -95,10 +95,10 @@ export class PendingPages {
     id: number,
     copy?: PendingCollection["copy"],
   ): PendingCollection {
-    const position = positionOf(shard, keyspace);
-    const collections = this.#collections.get(position) ?? new Map<number, PendingCollection>();
+    const keyspaceShard = keyspaceShardOf(shard, keyspace);
+    const collections = this.#collections.get(keyspaceShard) ?? new Map<number, PendingCollection>();
     const pending = collections.get(id) ?? { shard, id, pages: new Map(), copy };
-    this.#collections.set(position, collections.set(id, pending));
+    this.#collections.set(keyspaceShard, collections.set(id, pending));
     return pending;
   }
 }

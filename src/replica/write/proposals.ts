@@ -26,7 +26,7 @@ export class Proposal implements ResponseReceiver {
   readonly term: Term;
   /** When the first request arrived. */
   readonly startedMs: number;
-  /** See `CommandBatch.commands`. */
+  /** See `EntryEncoder.commands`. */
   readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];

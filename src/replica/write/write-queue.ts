@@ -23,10 +23,10 @@ import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
-import { CommandBatch } from "../state/command-batch.ts";
+import { EntryEncoder } from "../state/entry-codec.ts";
 import { EntryClock } from "./entry-clock.ts";
 import { type EntryBuilder, mustRunAgain } from "./executor.ts";
-import { earliestTimeOf, type GroupWrite, isBatchWrite, isUrgent } from "./group-write.ts";
+import { earliestTimeOf, type GroupWrite, isCrossGroupWrite, isUrgent } from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
@@ -93,7 +93,7 @@ export class WriteQueue {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
   readonly #state: State;
-  readonly #batch: CommandBatch;
+  readonly #encoder: EntryEncoder;
   readonly #proposals = new ProposalQueue();
   readonly #clock: EntryClock;
   #queue: QueuedWrite[] = [];
@@ -128,7 +128,7 @@ export class WriteQueue {
     this.#deps = deps;
     this.#core = core;
     this.#state = state;
-    this.#batch = new CommandBatch(deps.buffers);
+    this.#encoder = new EntryEncoder(deps.buffers);
     this.#clock = new EntryClock(deps.clock);
   }
 
@@ -201,12 +201,12 @@ export class WriteQueue {
   }
 
   add(home: ShardId, request: GroupWrite, sink: ReplySink, requestId: number, startedMs: number): void {
-    const isOfBatch = isBatchWrite(request);
-    if (isOfBatch) this.#proposedTimeMs = Math.max(this.#proposedTimeMs, earliestTimeOf(request));
+    const isCrossGroup = isCrossGroupWrite(request);
+    if (isCrossGroup) this.#proposedTimeMs = Math.max(this.#proposedTimeMs, earliestTimeOf(request));
     const { session, sequence, acknowledgedBelow } =
-      isOfBatch || request.kind === "openSession" ? NO_SESSION : request.stamp;
+      isCrossGroup || request.kind === "openSession" ? NO_SESSION : request.stamp;
     const stamp = session === 0 ? NO_SESSION : { session, sequence, acknowledgedBelow };
-    const bytes = isOfBatch ? 0 : bytesOfRequest(request);
+    const bytes = isCrossGroup ? 0 : bytesOfRequest(request);
     this.#queuedBytes += bytes;
     const write: QueuedWrite = {
       sink,
@@ -217,7 +217,7 @@ export class WriteQueue {
       request,
       stamp,
       bytes,
-      isExempt: isOfBatch,
+      isExempt: isCrossGroup,
       arrival: request.kind === "openSession" ? 0 : ++this.#arrivals,
       missedRuns: 0,
       isUrgent: undefined,
@@ -273,7 +273,7 @@ export class WriteQueue {
       return true;
     }
     executor.beginEntry(timeMs, wallMs);
-    executor.expire(due, this.#batch);
+    executor.expire(due, this.#encoder);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
     return executor.nextDeadline <= timeMs;
@@ -294,7 +294,7 @@ export class WriteQueue {
     const executor = this.#deps.executor!;
     const { timeMs, wallMs } = this;
     executor.beginEntry(timeMs, wallMs);
-    const bytes = executor.evict(choice, this.#batch);
+    const bytes = executor.evict(choice, this.#encoder);
     if (bytes === undefined) executor.endEntry(undefined);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#eviction!.proposed(
@@ -315,9 +315,9 @@ export class WriteQueue {
    */
   proposeAlone(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     if (!this.#core.acceptsProposals) return undefined;
-    if (command instanceof Uint8Array) this.#batch.addRaw(command);
-    else if (command !== undefined) this.#batch.add(command);
-    const index = this.#proposeBatch(this.timeMs);
+    if (command instanceof Uint8Array) this.#encoder.addRaw(command);
+    else if (command !== undefined) this.#encoder.add(command);
+    const index = this.#proposeEncoded(this.timeMs);
     if (command === undefined) return index;
     this.#barrier = index;
     this.#deps.executor?.forgetLocks();
@@ -419,7 +419,7 @@ export class WriteQueue {
       this.#executed = ++count;
       this.#executeOne(executor, write, count);
       if (
-        this.#batch.byteLength >= limits.entryBytesMax ||
+        this.#encoder.byteLength >= limits.entryBytesMax ||
         executor.isFull ||
         !this.#mayRun(this.#queue[count])
       )
@@ -439,7 +439,7 @@ export class WriteQueue {
     else {
       const { disk } = this.#deps;
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
-      write.response = executor.execute(home, request, stamp, this.#batch, mayMiss);
+      write.response = executor.execute(home, request, stamp, this.#encoder, mayMiss);
       wait = disk?.takeWait();
     }
     if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
@@ -495,17 +495,17 @@ export class WriteQueue {
     startedMs: number,
     writes: readonly WaitingWrite[],
   ): LogIndex {
-    const { commands } = this.#batch;
-    const index = this.#proposeBatch(timeMs);
+    const { commands } = this.#encoder;
+    const index = this.#proposeEncoded(timeMs);
     executor.endEntry(index);
     this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, startedMs, writes, commands));
     return index;
   }
 
-  #proposeBatch(timeMs: number): LogIndex {
+  #proposeEncoded(timeMs: number): LogIndex {
     this.#proposedTimeMs = timeMs;
     return (
-      this.#core.propose(this.#batch.take(timeMs, this.replicatedIndex)) ??
+      this.#core.propose(this.#encoder.take(timeMs, this.replicatedIndex)) ??
       broken("Raft refused a proposal of its leader")
     );
   }

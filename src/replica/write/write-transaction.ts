@@ -28,7 +28,7 @@ import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { hasImportMark, MARK_KEY, MARK_KEYSPACE, markMutation } from "../state/import-mark.ts";
-import { positionOf } from "../state/positions.ts";
+import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import { KeptCollections } from "./kept-collections.ts";
@@ -474,7 +474,7 @@ export class WriteTransaction implements Transaction {
   #isFirstWrite(shard: ShardId, id: number, page: number): boolean {
     this.#writtenPages ??= new Set();
     const { size } = this.#writtenPages;
-    return this.#writtenPages.add(hashOfPage(positionOf(shard, this.keyspace), id, page)).size > size;
+    return this.#writtenPages.add(hashOfPage(keyspaceShardOf(shard, this.keyspace), id, page)).size > size;
   }
 
   #countPages(bytes: number): void {

@@ -50,7 +50,7 @@ export function recordRequest(
 }
 
 /** Whether the request must not count: it was denied, or the client will send it again to another node or in another form. */
-export function isTurnedAway(response: ClientResponse): boolean {
+export function isRedirected(response: ClientResponse): boolean {
   if (response.kind !== "error") return false;
   return response.error === "DENIED" || response.error === "NOT_LEADER" || response.error === "CROSS_SHARD";
 }

@@ -30,7 +30,7 @@ import { failureResponse } from "../../net/request-failure.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
 import { REQUEST_RULES } from "../../security/request-rules.ts";
 import type { RequestSampler, Sample } from "../activity/request-sampler.ts";
-import { isDataRequest, isTurnedAway, recordRequest } from "../activity/sampled-requests.ts";
+import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";
 import { ClientIdentity } from "../client-identity.ts";
 import { type DeferrableRequest, DeferredReads, isDeferrable } from "../deferred-reads.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
@@ -188,7 +188,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if (admittedMs !== undefined)
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
     const sample = this.#samples[slot];
-    if (sample !== undefined && isTurnedAway(response)) sample.weight = 0;
+    if (sample !== undefined && isRedirected(response)) sample.weight = 0;
     this.#respond(requestId, response);
   }
 

@@ -8,7 +8,7 @@ import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/
 import type { Connection } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
-import { isDataRequest, isTurnedAway, recordRequest } from "../activity/sampled-requests.ts";
+import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";
 import { type Bodies, NO_ROOM } from "./bodies.ts";
 import type { HttpRequest } from "./connection/request.ts";
 import type { HttpResponse } from "./connection/response.ts";
@@ -66,7 +66,7 @@ export class Exchange {
       // Only a request that may be forwarded reaches the coordinator.
       response = await this.#send(request, "forward", expected);
     }
-    if (!isTurnedAway(response)) this.#count(request);
+    if (!isRedirected(response)) this.#count(request);
     return this.#expect(response, request, expected);
   }
 

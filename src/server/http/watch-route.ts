@@ -65,11 +65,11 @@ async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
   const after = request.headers.get("last-event-id") || (query.after && fromUtf8(query.after));
   const watch = await Watch.open(await sourceOf(exchange), { filter, after, initial });
   request.onAbort = request.onEnding = () => watch.close();
-  const batches = watch.batches();
+  const pages = watch.pages();
   let sentMs = Number.NEGATIVE_INFINITY;
   const nextPart = async (): Promise<Part | undefined> => {
     for (;;) {
-      const { done, value: events } = await batches.next();
+      const { done, value: events } = await pages.next();
       if (done) return undefined;
       if (request.isEnding) watch.close();
       const nowMs = node.clock.nowMs();

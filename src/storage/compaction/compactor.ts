@@ -19,7 +19,12 @@ import type { CompactionPlan, CompactionView } from "./compaction-plan.ts";
 import { BELOW_TABLES, type CompactionLimits, pickCompaction, readPlan } from "./compaction-policy.ts";
 import { isStopped, requestStop } from "./job-control.ts";
 import { compactionDebt } from "./level-targets.ts";
-import { compactSpan, nextSpanStep, type SpanProgress, type SpanStep } from "./span-compaction.ts";
+import {
+  compactSpan,
+  nextSpanCompaction,
+  type SpanCompaction,
+  type SpanProgress,
+} from "./span-compaction.ts";
 
 /**
  * A merge rewrites 25 bytes in the time that a get takes to look into one more table. But it has a thread of its own, while the
@@ -191,11 +196,11 @@ export class Compactor {
     await Promise.resolve();
     try {
       for (;;) {
-        const step = this.#next();
-        if (step?.plan === undefined || health.refusal !== undefined) break;
+        const next = this.#next();
+        if (next?.plan === undefined || health.refusal !== undefined) break;
         try {
-          await this.#carryOut(step.plan);
-          if (step.request !== undefined) step.request.progress = step.progress;
+          await this.#carryOut(next.plan);
+          if (next.request !== undefined) next.request.progress = next.progress;
           health.tablesWritten();
           if (this.shortage !== undefined) log.info("compaction continues", { directory });
           this.shortage = undefined;
@@ -225,13 +230,16 @@ export class Compactor {
   }
 
   /** The next step: level 0 first, since it must not grow; then requested spans; then the rest. */
-  #next(): (SpanStep & { readonly request: SpanRequest }) | (SpanStep & { request?: undefined }) | undefined {
+  #next():
+    | (SpanCompaction & { readonly request: SpanRequest })
+    | (SpanCompaction & { request?: undefined })
+    | undefined {
     const view = this.#view();
     const picked = pickCompaction(view, this.#limits);
     if (picked?.level !== 0) {
       for (let request = this.#spans[0]; request !== undefined; request = this.#spans[0]) {
-        const step = nextSpanStep(view, this.#limits, request.progress);
-        if (step !== undefined) return { ...step, request };
+        const next = nextSpanCompaction(view, this.#limits, request.progress);
+        if (next !== undefined) return { ...next, request };
         this.#spans.shift();
         request.resolve();
       }

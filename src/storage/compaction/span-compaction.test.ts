@@ -5,7 +5,7 @@ import type { KeySpan } from "../engine.ts";
 import { rangeOf } from "../key-range.ts";
 import type { TableMeta } from "../manifest/manifest.ts";
 import type { CompactionPlan } from "./compaction-plan.ts";
-import { compactSpan, nextSpanStep } from "./span-compaction.ts";
+import { compactSpan, nextSpanCompaction } from "./span-compaction.ts";
 
 const LIMITS = limits({ level1Bytes: 1e6 });
 let outputs = 1000;
@@ -32,7 +32,7 @@ function run(span: KeySpan, tables: readonly TableMeta[], newTables = 900): stri
   const done: string[] = [];
   let progress = compactSpan(span, newTables);
   for (let now = tables; ; ) {
-    const step = nextSpanStep(view(now), LIMITS, progress);
+    const step = nextSpanCompaction(view(now), LIMITS, progress);
     if (step === undefined) return done;
     done.push(shown(step.plan));
     now = apply(now, step.plan!);
@@ -115,7 +115,11 @@ test("tables of level 0 written after the request are left out, unless older one
 
 test("a span waits for conflicting compactions", () => {
   const tables = [table(5, "a-c"), table(6, "b-d")];
-  const first = nextSpanStep(view(tables), LIMITS, compactSpan({}, 900))!;
-  const meanwhile = nextSpanStep(view(tables, { running: [first.plan!] }), LIMITS, compactSpan({}, 900))!;
+  const first = nextSpanCompaction(view(tables), LIMITS, compactSpan({}, 900))!;
+  const meanwhile = nextSpanCompaction(
+    view(tables, { running: [first.plan!] }),
+    LIMITS,
+    compactSpan({}, 900),
+  )!;
   expect(meanwhile.plan).toBeUndefined();
 });

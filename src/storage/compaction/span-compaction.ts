@@ -23,8 +23,8 @@ export interface SpanProgress {
   readonly done: KeyRange | undefined;
 }
 
-export interface SpanStep {
-  /** `undefined`: the next step conflicts with a running compaction. */
+export interface SpanCompaction {
+  /** `undefined`: the next compaction conflicts with a running compaction. */
   readonly plan: CompactionPlan | undefined;
   /** Where to continue once the plan has been carried out. */
   readonly progress: SpanProgress;
@@ -35,16 +35,16 @@ export function compactSpan(span: KeySpan, newTables: number): SpanProgress {
   return { span, newTables, level: 0, done: undefined };
 }
 
-/** The next step, or `undefined` if none is left. */
-export function nextSpanStep(
+/** The next compaction, or `undefined` if none is left. */
+export function nextSpanCompaction(
   view: CompactionView,
   limits: CompactionLimits,
   progress: SpanProgress,
-): SpanStep | undefined {
+): SpanCompaction | undefined {
   const { span } = progress;
   let { level, done } = progress;
   if (level === 0) {
-    const plan = level0Step(view, limits, progress);
+    const plan = level0Compaction(view, limits, progress);
     if (plan !== undefined) return { plan: conflicts(view, plan) ? undefined : plan, progress };
     level = 1;
   }
@@ -52,7 +52,7 @@ export function nextSpanStep(
   for (; level <= deepest; level++, done = undefined) {
     for (const table of overlappingSpan(view.levels[level]!, span)) {
       if (done !== undefined && !endsBefore(done, table.smallestKey)) continue;
-      const plan = stepFor(view, limits, level, deepest, table);
+      const plan = compactionFor(view, limits, level, deepest, table);
       if (plan === undefined) continue;
       if (conflicts(view, plan)) return { plan: undefined, progress: { ...progress, level, done } };
       return { plan, progress: { ...progress, level, done: rangeAt(plan, level) } };
@@ -64,7 +64,7 @@ export function nextSpanStep(
 /**
  * The oldest table of level 0 in the span: moved if nothing overlaps it, else merged with the tables connected to it.
  */
-function level0Step(
+function level0Compaction(
   view: CompactionView,
   limits: CompactionLimits,
   { span, newTables }: SpanProgress,
@@ -77,7 +77,7 @@ function level0Step(
   return level0Plan(levels, "manual", base, component, limits);
 }
 
-function stepFor(
+function compactionFor(
   view: CompactionView,
   limits: CompactionLimits,
   level: number,

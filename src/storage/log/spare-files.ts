@@ -12,7 +12,7 @@ import { removeQuietly } from "./record-log.ts";
 
 /** The background job that makes a file of zeros. */
 export const ALLOCATE_JOB = "log.allocate";
-const STEP_BYTES = 1024 * 1024;
+const SLICE_BYTES = 1024 * 1024;
 
 export interface AllocateArgument {
   readonly path: string;
@@ -20,7 +20,7 @@ export interface AllocateArgument {
 }
 
 /**
- * Makes `path` a durable file of `bytes` zeros, in steps that leave the disk to others in between. If that fails, the
+ * Makes `path` a durable file of `bytes` zeros, in slices that leave the disk to others in between. If that fails, the
  * file is removed: the log itself needs the last free space.
  */
 export async function allocateFile(
@@ -28,7 +28,7 @@ export async function allocateFile(
   { path, bytes }: AllocateArgument,
   pause: () => Promise<void>,
 ): Promise<void> {
-  const zeros = new Uint8Array(Math.min(bytes, STEP_BYTES));
+  const zeros = new Uint8Array(Math.min(bytes, SLICE_BYTES));
   // A failed attempt may have left the file.
   fs.remove(path);
   const file = fs.open(path, "create");

@@ -28,7 +28,7 @@ export class Catalog {
   #nextFileNumber: number;
   #flushed: Flushed;
   /** The latest change; the next one waits for it. */
-  #turn: Promise<void> = Promise.resolve();
+  #lastChange: Promise<void> = Promise.resolve();
   /**
    * A fault is final, and the next change starts before the engine learns of it. After a failed switch `CURRENT` may name
    * either manifest, so an edit of the old one could remove tables that the new one needs.
@@ -72,8 +72,8 @@ export class Catalog {
    * is full it waits. Rejects with `FAILED` after a failed sync, as do all later changes.
    */
   change(added: readonly TableMeta[], removed: readonly number[], flushed?: Flushed): Promise<void> {
-    const change = this.#turn.then(() => this.#change(added, removed, flushed));
-    this.#turn = change.catch((error: unknown) => {
+    const change = this.#lastChange.then(() => this.#change(added, removed, flushed));
+    this.#lastChange = change.catch((error: unknown) => {
       if (!isShortage(error)) this.#failure ??= { error };
     });
     return change;

@@ -80,13 +80,13 @@ export class RdbOutput implements Output {
       );
     }
     progress.begin("computing the checksum", "bytes", this.#flushedBytes);
-    const steps = checksumOfFile(this.#file, this.#flushedBytes);
-    let step = steps.next();
-    for (; !step.done; step = steps.next()) {
-      progress.advance(step.value);
+    const resumable = checksumOfFile(this.#file, this.#flushedBytes);
+    let next = resumable.next();
+    for (; !next.done; next = resumable.next()) {
+      progress.advance(next.value);
       await checkpoint();
     }
-    writeLittleEndian(this.#buffer, step.value, CHECKSUM_BYTES);
+    writeLittleEndian(this.#buffer, next.value, CHECKSUM_BYTES);
     this.#flush();
   }
 

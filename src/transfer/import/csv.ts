@@ -6,7 +6,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal, type Value } from "../items.ts";
 import type { Job, JobError } from "../job.ts";
-import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
+import { type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
 import { expiryOf } from "./time-to-live.ts";
 
@@ -44,7 +44,7 @@ export async function* csvSource(
   path: string,
   job: Job,
   options: SourceOptions,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const pieces = readText(path, job, options.encoding);
   try {
     const start = await peek(pieces, ({ length }) => length >= HEADER_CHARACTERS_MAX);
@@ -136,7 +136,7 @@ async function* readRows(
   pieces: AsyncIterable<string>,
   header: Header,
   job: Job,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const items: Item[] = [];
   let line = header.line + 1;
   let hasSpacedKey = false;
@@ -183,7 +183,7 @@ async function* readRows(
   });
   // The callbacks report errors.
   parser.on("error", () => undefined).resume();
-  const feed = async (piece?: string): Promise<Batch> => {
+  const feed = async (piece?: string): Promise<ItemPage> => {
     const error = await new Promise<unknown>((resolve) =>
       piece === undefined ? parser.end(resolve) : parser.write(piece, resolve),
     );

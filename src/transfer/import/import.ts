@@ -17,7 +17,7 @@ import type { ImportTally } from "./import-tally.ts";
 import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
 import { AllFieldsExpired, withLiveFields } from "./live-fields.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
-import type { Batch } from "./source.ts";
+import type { ItemPage } from "./source.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 export interface ImportOptions {
@@ -37,11 +37,11 @@ const ITEMS_PER_CHECKPOINT = 256;
 export async function importItems(
   job: Job,
   client: Client,
-  batches: Iterable<Batch> | AsyncIterable<Batch>,
+  itemPages: Iterable<ItemPage> | AsyncIterable<ItemPage>,
   options: ImportOptions,
   tally: ImportTally,
 ): Promise<void> {
-  await new Importer(job, client, options, tally).run(batches);
+  await new Importer(job, client, options, tally).run(itemPages);
 }
 
 class Importer {
@@ -70,12 +70,12 @@ class Importer {
     this.#checkpoint = checkpoints(job);
   }
 
-  async run(batches: Iterable<Batch> | AsyncIterable<Batch>): Promise<void> {
+  async run(itemPages: Iterable<ItemPage> | AsyncIterable<ItemPage>): Promise<void> {
     await this.#destinations.require(this.#options.keyspace);
     let count = 0;
     try {
-      for await (const batch of batches) {
-        for (const item of batch) {
+      for await (const itemPage of itemPages) {
+        for (const item of itemPage) {
           const taken = this.#take(item);
           if (taken !== undefined) await taken;
           if (++count % ITEMS_PER_CHECKPOINT === 0) await this.#checkpoint();

@@ -11,7 +11,7 @@ import { expectedNames, JsonFields } from "./json-fields.ts";
 import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
-import type { Batch, SourceOptions } from "./source.ts";
+import type { ItemPage, SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
 export interface JsonRecord {
@@ -53,7 +53,7 @@ export class RecordReader {
     this.#usedFields = expectedNames(ttlColumn === undefined ? used : [...used, ttlColumn]);
   }
 
-  async *batches(): AsyncGenerator<Batch, void> {
+  async *itemPages(): AsyncGenerator<ItemPage, void> {
     while (await this.#hasRecords()) {
       yield this.#items();
       // The importer does not read a collection that exists.

@@ -8,7 +8,7 @@ import { type JsonRecord, RecordReader } from "./json-records.ts";
 import { JsonRules } from "./json-rules.ts";
 import { fieldOf, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
-import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
+import { type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, startingWith } from "./text-file.ts";
 
 type Pages = AsyncGenerator<readonly JsonRecord[], void>;
@@ -24,13 +24,13 @@ export async function* recordsOrRows(
   job: Job,
   pages: Pages,
   options: SourceOptions,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   let first: readonly JsonRecord[] | undefined = [];
   while (first?.length === 0) first = (await pages.next()).value ?? undefined;
   if (first === undefined) return;
   const all = startingWith(first, pages);
   if (options.hasWholeRows || (mayHaveRows(options) && !first.some(hasValue))) yield* rows(job, all, options);
-  else yield* new RecordReader(job, all, options).batches();
+  else yield* new RecordReader(job, all, options).itemPages();
 }
 
 function hasValue({ json }: JsonRecord): boolean {
@@ -48,7 +48,7 @@ export async function* rows(
   pages: Pages,
   options: SourceOptions,
   hasNames = false,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const rules = new JsonRules(job, options);
   for await (const page of pages) yield rowsOf(page, rules, options, hasNames);
 }
@@ -58,7 +58,7 @@ function* rowsOf(
   rules: JsonRules,
   options: SourceOptions,
   hasNames: boolean,
-): Batch {
+): ItemPage {
   const { keyColumn = "key", ttlColumn, hasWholeRows } = options;
   const expected = expectedNames([keyColumn, "value", ...(ttlColumn === undefined ? [] : [ttlColumn])]);
   for (const { json: member, line } of page) {

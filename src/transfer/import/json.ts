@@ -9,7 +9,7 @@ import { JsonRules } from "./json-rules.ts";
 import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
 import { fieldOf, MemberScanner, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
-import type { Batch, Source, SourceOptions } from "./source.ts";
+import type { ItemPage, Source, SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, RECORD_CHARACTERS_MAX, readText, startingWith } from "./text-file.ts";
 
 const START_CHARACTERS = 16 * 1024 * 1024;
@@ -50,7 +50,7 @@ async function* rowsOfObject(
   file: AsyncGenerator<string, void>,
   job: Job,
   options: SourceOptions,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const start = await peek(file, ({ length }) => length >= ROWS_START_CHARACTERS);
   const pieces = startingWith(start, file);
   const brace = start.indexOf("{");
@@ -72,7 +72,7 @@ async function* keysOfObject(
   pieces: AsyncIterable<string>,
   job: Job,
   options: SourceOptions,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const { keyColumn, valueColumn, ttlColumn } = options;
   if (ttlColumn !== undefined)
     throw badInput(1, "the file is one object, so --ttl-column needs --whole-rows");
@@ -177,7 +177,11 @@ async function* membersOfFile(
   if (hasOthers) inner?.noteOthers();
 }
 
-function* keysOf(members: readonly JsonRecord[], rules: JsonRules, noteName: (name: string) => void): Batch {
+function* keysOf(
+  members: readonly JsonRecord[],
+  rules: JsonRules,
+  noteName: (name: string) => void,
+): ItemPage {
   for (const { json, line } of members) {
     const object = `{${json}}`;
     try {

@@ -1,15 +1,15 @@
-import type { Batch } from "./source.ts";
+import type { ItemPage } from "./source.ts";
 
 /** Puts `prefix` before each key of a source. */
 export async function* withKeyPrefix(
-  batches: Iterable<Batch> | AsyncIterable<Batch>,
+  itemPages: Iterable<ItemPage> | AsyncIterable<ItemPage>,
   prefix: Uint8Array,
-): AsyncGenerator<Batch, void> {
-  for await (const batch of batches) yield prefixed(batch, prefix);
+): AsyncGenerator<ItemPage, void> {
+  for await (const itemPage of itemPages) yield prefixed(itemPage, prefix);
 }
 
 /** A generator, because the importer must read each value before the source produces the next item. */
-function* prefixed(batch: Batch, prefix: Uint8Array): Batch {
-  for (const item of batch)
+function* prefixed(itemPage: ItemPage, prefix: Uint8Array): ItemPage {
+  for (const item of itemPage)
     yield item.kind === "key" ? { ...item, key: Buffer.concat([prefix, item.key]) } : item;
 }

@@ -9,10 +9,10 @@ export type Source = (
   location: string,
   job: Job,
   options: SourceOptions,
-) => Iterable<Batch> | AsyncIterable<Batch>;
+) => Iterable<ItemPage> | AsyncIterable<ItemPage>;
 
-/** Items come in batches, because a promise for each would be slow. */
-export type Batch = Iterable<Item>;
+/** Items come in pages, because a promise for each would be slow. */
+export type ItemPage = Iterable<Item>;
 
 export interface SourceOptions {
   /** The names of the columns of CSV, or of the fields of JSON records. */

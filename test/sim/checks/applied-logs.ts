@@ -3,7 +3,7 @@ import { type GroupId, groupOfShard, logIndex, shardId } from "../../../protocol
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
-import { CommandBatchReader } from "../../../src/replica/state/command-batch.ts";
+import { EntryReader } from "../../../src/replica/state/entry-codec.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 export interface EntryPlace {
@@ -20,7 +20,7 @@ export type CommandVisitor = (command: LogCommand, place: Readonly<EntryPlace>) 
 export class AppliedLogs {
   readonly #visit: CommandVisitor;
   readonly #logs = new Map<GroupId, EntryPlace>();
-  readonly #reader = new CommandBatchReader();
+  readonly #reader = new EntryReader();
 
   /** `groups`: the number of initial groups. */
   constructor(shards: number, groups: number, visit: CommandVisitor) {

@@ -22,8 +22,8 @@ export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entr
   const { host, engine } = machine.components!;
   const replica = host.replicaOf(shard);
   if (replica === undefined) return [];
-  const { generation, logTimeMs } = decodeMeta(replica.metaForSeal());
-  const [gte, lt] = KEYS.span(shard, generation);
+  const { bank, logTimeMs } = decodeMeta(replica.metaForSeal());
+  const [gte, lt] = KEYS.span(shard, bank);
   const scanned = new Map<KeyspaceId | undefined, Counts>([[undefined, noCounts()]]);
   using entry = engine.iterate({ gte, lt, now: logTimeMs });
   while (entry.next() && entry.key[DATA_PREFIX_BYTES]! < SECTIONS.pages) {

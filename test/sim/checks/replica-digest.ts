@@ -18,8 +18,8 @@ const KEYS = new EngineKeys();
 export function digestOfReplica({ host, engine }: Components, shard: ShardId): ReplicaDigest | undefined {
   const replica = host.replicaOf(shard);
   if (replica === undefined) return undefined;
-  const { applied, generation, logTimeMs, dump } = decodeMeta(replica.metaForSeal());
-  const [gte, lt] = KEYS.span(shard, generation);
+  const { applied, bank, logTimeMs, dump } = decodeMeta(replica.metaForSeal());
+  const [gte, lt] = KEYS.span(shard, bank);
   const { xxHash32 } = Bun.hash;
   const hashes = {
     keys: 0,

@@ -47,7 +47,7 @@ export class StoreModel {
 
   /** Adds what a node stores of a shard that it has, expired keys included. */
   load({ host, engine }: Components, shard: ShardId): void {
-    const [gte, lt] = KEYS.span(shard, decodeMeta(host.replicaOf(shard)!.metaForSeal()).generation);
+    const [gte, lt] = KEYS.span(shard, decodeMeta(host.replicaOf(shard)!.metaForSeal()).bank);
     using entry = engine.iterate({ gte, lt, now: 0 });
     while (entry.next()) {
       const section = entry.key[DATA_PREFIX_BYTES]!;

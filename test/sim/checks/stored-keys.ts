@@ -15,8 +15,8 @@ import {
   SECTIONS,
 } from "../../../src/replica/state/engine-keys.ts";
 import { FIRST_REVISION } from "../../../src/replica/state/group-data.ts";
+import { keyspaceShardOf } from "../../../src/replica/state/keyspace-shards.ts";
 import { decodeDump } from "../../../src/replica/state/machine-dump.ts";
-import { positionOf } from "../../../src/replica/state/positions.ts";
 import { checkStoredTree } from "./stored-tree.ts";
 
 export interface StoredKeys {
@@ -45,8 +45,8 @@ const NUMBER_BYTES = 7;
 export function checkStoredKeys({ host, engine }: Components, shard: ShardId): StoredKeys | undefined {
   const replica = host.replicaOf(shard);
   if (replica === undefined) return undefined;
-  const { generation, logTimeMs, dump } = decodeMeta(replica.metaForSeal());
-  const [gte, lt] = KEYS.span(shard, generation);
+  const { bank, logTimeMs, dump } = decodeMeta(replica.metaForSeal());
+  const [gte, lt] = KEYS.span(shard, bank);
   const keyspaces = new Map<KeyspaceId | undefined, StoredKeyspace>();
   let hasOverdueKeys = false;
   using entry = engine.iterate({ gte, lt, now: logTimeMs });
@@ -76,7 +76,7 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
   }
   const { withDependents } = decodeDump(dump);
   for (const [keyspace, stored] of keyspaces) {
-    const problem = problemOf(stored, withDependents.includes(positionOf(shard, keyspace)));
+    const problem = problemOf(stored, withDependents.includes(keyspaceShardOf(shard, keyspace)));
     if (problem !== undefined) return { problem: `keyspace ${keyspace ?? 0}: ${problem}`, hasOverdueKeys };
   }
   return { problem: undefined, hasOverdueKeys };

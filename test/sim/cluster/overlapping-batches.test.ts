@@ -34,8 +34,8 @@ function load(cluster: SeveralGroups): { stop(): Promise<number> } {
 function loadSlowCommits(cluster: SeveralGroups, delayMs: number, commands: Words[]): void {
   const { clock, machines } = cluster;
   const replica = cluster.replicaOn(machines[0], 0)!;
-  const write = replica.writeForBatch.bind(replica);
-  replica.writeForBatch = (...args) => {
+  const write = replica.writeCrossGroup.bind(replica);
+  replica.writeCrossGroup = (...args) => {
     if (args[0].kind === "coordinatorWrite") clock.timer(delayMs, () => write(...args));
     else write(...args);
   };

@@ -8,7 +8,7 @@ import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { readMeta } from "../../../src/replica/group-meta.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
-import { splitIn } from "../../../src/replica/state/command-batch.ts";
+import { splitIn } from "../../../src/replica/state/entry-codec.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { RedisConnection } from "../clients/redis-connection.ts";

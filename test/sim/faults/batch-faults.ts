@@ -3,7 +3,7 @@ import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
 import { type GroupId, groupOfShard, nodeId, SYSTEM_GROUP, shardOfGroup } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
-import { CommandBatchReader } from "../../../src/replica/state/command-batch.ts";
+import { EntryReader } from "../../../src/replica/state/entry-codec.ts";
 import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-faults.ts";
 
 const COORDINATOR_GROUP = groupOfShard(COORDINATOR_SHARD);
@@ -17,7 +17,7 @@ const DURATION_MS_MAX = 1600;
 export class BatchFaults {
   readonly #options: AimedFaultsOptions;
   readonly #aimed: AimedFaults;
-  readonly #reader = new CommandBatchReader();
+  readonly #reader = new EntryReader();
   readonly #seen = new Set<string>();
   /** The step that the next fault waits for, after `#spared` more entries. */
   #step: BatchCommand["kind"] = "commit";

@@ -1,7 +1,7 @@
 /** Faults that are aimed at the steps of a split. Each step takes milliseconds, so planned faults rarely hit one. */
 import { type GroupId, groupOfShard, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
-import { splitIn } from "../../../src/replica/state/command-batch.ts";
+import { splitIn } from "../../../src/replica/state/entry-codec.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-faults.ts";
 

@@ -14,7 +14,7 @@ const FORWARDER = "src/routing/forwarding-queue.ts";
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   unavailable("client-stays-with-a-node-that-is-cut-off", "src/client/request-runner.ts", [
-    "if (this.#hasDownNodes) this.#reviveNodes(call.attempts > 1);",
+    "if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);",
     "",
   ]),
   unavailable(

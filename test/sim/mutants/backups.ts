@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const BACKUP_MUTANTS: readonly Mutant[] = [
   mutant(
     "restore-uses-collection-ids-again",
-    "src/replica/write/restore-steps.ts",
+    "src/replica/write/restore-executor.ts",
     "Math.max(revision + 1, position + 1, revisionAt(nowMs))",
     "revision + 1",
   ),

@@ -25,10 +25,10 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   mutant(
     "client-retries-writes-of-unknown-outcome",
     RUNNER,
-    "    return !call.mayHaveHappened || call.session !== undefined || call.canRepeat;\n",
+    "    return !pending.mayHaveHappened || pending.session !== undefined || pending.canRepeat;\n",
     "    return true;\n",
   ),
-  mutant("client-reports-unknown-outcomes-as-failed", RUNNER, "    if (sent) this.#doubt(call);\n", ""),
+  mutant("client-reports-unknown-outcomes-as-failed", RUNNER, "    if (sent) this.#doubt(pending);\n", ""),
   mutant(
     "redis-timeout-means-not-done",
     "src/redis/errors.ts",

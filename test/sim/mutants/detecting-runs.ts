@@ -46,7 +46,7 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "new-leader-keeps-its-expiry-cursors",
     "long-read-continues-on-newer-pages",
     "keyspaces-share-their-keys",
-    "active-generation-is-not-persisted",
+    "active-bank-is-not-persisted",
   ],
   "--scenario watch --faults disconnect,transfer --minutes 0.05": [
     "event-comes-before-its-commit",

@@ -79,7 +79,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "new-value-inherits-an-earlier-deadline": "writes a value that does not inherit the earlier deadline",
     "pipelined-write-overtakes-an-earlier-one": "while other nodes write the key",
   },
-  "src/leaderless/quorum-host.test.ts": {
+  "src/leaderless/leaderless-host.test.ts": {
     "count-is-sent-before-it-is-durable": "no replica gets a count that a crash of its node could still undo",
     "hint-counts-as-an-answer": "was acknowledged by replicas that have it, not by late answers from",
     "write-does-not-read-first": "a node that does not learn the new replicas soon refuses, so that",
@@ -202,7 +202,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   },
   "src/replica/snapshot/snapshot-exchange.test.ts": {
     "lost-snapshot-parts-go-unnoticed": "takes each part once and in order",
-    "abandoned-stream-leaves-its-data": "has all entries in the inactive generation, and the group's state",
+    "abandoned-stream-leaves-its-data": "has all entries in the inactive bank, and the group's state",
     "parts-lost-in-a-disconnect-are-not-resent": "still repeats parts shortly before it gives up",
     "part-is-dropped-before-its-acknowledgement": "repeats unacknowledged parts",
   },
@@ -393,7 +393,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   },
   "test/sim/cluster/splits.slow.test.ts": {
     "split-forgets-dependents": "the child deletes the keys that got their deadline in the parent",
-    "child-uses-generation-0": "the child of a parent that was installed from a snapshot finds its",
+    "child-uses-bank-0": "the child of a parent that was installed from a snapshot finds its",
     "later-leader-inherits-the-term-of-the-split": "a later term",
     "parent-executes-writes-after-it-proposed-a-split":
       "a write that arrives behind the entry of a split goes to the child",

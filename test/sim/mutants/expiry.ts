@@ -36,7 +36,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   mutant(
     "field-expiry-forgets-a-hash",
     "src/replica/write/executor.ts",
-    "expiry.putBack(positionOf(shard, keyspace), deadline, key);",
+    "expiry.putBack(keyspaceShardOf(shard, keyspace), deadline, key);",
     ";",
   ),
   mutant("field-expiry-keeps-its-row", "src/data/collection.ts", " || movesRow", ""),

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 const WRITES = "src/leaderless/write-coordinator.ts";
 const WRITER = "src/leaderless/key-writer.ts";
 const REPLICA = "src/leaderless/replica.ts";
-const SERVICE = "src/leaderless/quorum-service.ts";
+const SERVICE = "src/leaderless/leaderless-service.ts";
 
 export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -123,7 +123,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "increment-is-repeated",
-    "src/client/call.ts",
+    "src/client/pending-request.ts",
     '(this.isLeaderless && request.kind !== "increment")',
     "this.isLeaderless",
   ),
@@ -136,13 +136,13 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "given-up-attempt-may-win",
     "src/client/request-runner.ts",
-    "if (call.isLeaderless) this.#time.passed(limitOf(call.request)!);",
+    "if (pending.isLeaderless) this.#time.passed(limitOf(pending.request)!);",
     "",
   ),
   // Found by the simulator.
   mutant(
     "repeated-write-counts-as-not-done",
-    "src/client/call.ts",
+    "src/client/pending-request.ts",
     'this.isWrite = REQUEST_KINDS[request.kind].retry === "withSession";',
     'this.isWrite = REQUEST_KINDS[request.kind].retry === "withSession" && !this.isLeaderless;',
   ),

@@ -13,7 +13,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     "this.#transaction.forgetCollections();\n    const step",
     "const step",
   ),
-  mutant("resident-page-survives-a-put", DATA, "residentPages.delete(position, id, mutation.page);", ""),
+  mutant("resident-page-survives-a-put", DATA, "residentPages.delete(keyspaceShard, id, mutation.page);", ""),
   mutant("seal-lacks-resident-pages", DATA, "this.#buffer.beforeSeal();", "this.#buffer.absorbedBytes = 0;"),
   mutant(
     "raft-snapshot-lacks-resident-pages",
@@ -36,11 +36,11 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   ),
   mutant("copy-lacks-resident-pages", DATA, "this.writeBack();\n    const [, lt]", "const [, lt]"),
   mutant("resident-pages-survive-a-flush", DATA, "if (forgotten.length > 0) this.writeBack();", ""),
-  mutant("resident-pages-survive-their-collection", DATA, "residentPages.deleteAll(position, id);", ""),
+  mutant("resident-pages-survive-their-collection", DATA, "residentPages.deleteAll(keyspaceShard, id);", ""),
   mutant(
     "resident-page-survives-its-deletion",
     DATA,
-    "this.#buffer.residentPages.delete(positionOf(shard, keyspace), id, page);",
+    "this.#buffer.residentPages.delete(keyspaceShardOf(shard, keyspace), id, page);",
     "",
   ),
   mutant(

@@ -8,8 +8,8 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   mutant(
     "sessions-are-not-in-the-tables",
     "src/replica/applied-state.ts",
-    "      dump: this.#deps.machine.dump(),\n      generation:",
-    "      dump: null,\n      generation:",
+    "      dump: this.#deps.machine.dump(),\n      bank:",
+    "      dump: null,\n      bank:",
   ),
   mutant(
     "sessions-are-not-in-the-snapshot",

@@ -60,10 +60,10 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     "if (base.index < 0) {",
   ),
   mutant(
-    "active-generation-is-not-persisted",
+    "active-bank-is-not-persisted",
     "src/replica/applied-state.ts",
-    "generation: this.#deps.space?.generation ?? 0,",
-    "generation: 0,",
+    "bank: this.#deps.space?.bank ?? 0,",
+    "bank: 0,",
   ),
   mutant(
     "snapshot-refuses-the-longest-key",

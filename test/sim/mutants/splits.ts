@@ -26,7 +26,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     "upper.revision = FIRST_REVISION;",
   ),
   mutant("child-forgets-the-latest-deadline", DATA, "upper.latestDeadlineMs = this.latestDeadlineMs;", ""),
-  mutant("child-uses-generation-0", SPLITTER, "const { generation } = space!;", "const generation = 0;"),
+  mutant("child-uses-bank-0", SPLITTER, "const { bank } = space!;", "const bank = 0;"),
   mutant(
     "child-loses-its-sessions",
     "src/replica/state/group-sessions.ts",

@@ -1,8 +1,8 @@
-/** Requests for the key `k` of a `QuorumCluster`. */
+/** Requests for the key `k` of a `LeaderlessCluster`. */
 import { ANY_DEADLINE, type Get, NO_SESSION, type QuorumWrite } from "../../../protocol/messages.ts";
 import type { KeyWrite } from "../../../src/leaderless/changes.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
-import { KEYSPACE } from "./quorum-cluster.ts";
+import { KEYSPACE } from "./leaderless-cluster.ts";
 
 const TARGET = { stamp: NO_SESSION, key: utf8("k"), keyspace: KEYSPACE } as const;
 

@@ -4,8 +4,8 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import type { Transaction } from "../../../src/data/transaction.ts";
 import { EntryBuffers } from "../../../src/replica/log/entry-buffers.ts";
 import { ApplyBuffer } from "../../../src/replica/state/apply-buffer.ts";
-import { CommandBatch, CommandBatchReader } from "../../../src/replica/state/command-batch.ts";
 import { EngineKeys } from "../../../src/replica/state/engine-keys.ts";
+import { EntryEncoder, EntryReader } from "../../../src/replica/state/entry-codec.ts";
 import { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import type { EntryBuilder } from "../../../src/replica/write/executor.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -34,13 +34,13 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
   };
   const budget = endlessBudget(work);
   const { executor, legacy } = dataPathOf(machine, { runner, budget, level: () => level });
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   const log: Uint8Array[] = [];
   const clock = { nowMs: 1000 };
   let applied = 0;
   const apply = (count = log.length) => {
     for (const data of log.splice(0, count)) {
-      const reader = new CommandBatchReader();
+      const reader = new EntryReader();
       reader.open(data);
       machine.apply(reader, { resolve: () => {} });
       executor.applied(++applied);

@@ -5,8 +5,8 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
-import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
-import { findFieldExpiryStep } from "../../../redis/commands/field-expiry-step.ts";
+import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
+import { findFieldExpiryCommand } from "../../../redis/commands/field-expiry-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { SCRIPT_LIMITS } from "../../../redis/lua/script-limits.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
@@ -51,7 +51,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
       const command = findCommand(name);
       return command
         ? commands.get(command)
-        : (findCopyStep(name) ?? findVersionedRead(name) ?? findFieldExpiryStep(name));
+        : (findCopyCommand(name) ?? findVersionedRead(name) ?? findFieldExpiryCommand(name));
     },
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,

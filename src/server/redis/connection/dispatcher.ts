@@ -94,14 +94,14 @@ export class Dispatcher implements ReplySink {
     if (!pending.isDone) this.#scheduler.track(pending, route);
   }
 
-  /** Sends the next batch of each group that has none in flight. */
+  /** Sends the next pipeline of each group that has none in flight. */
   readonly flush = (): void => {
     this.#isFlushScheduled = false;
-    while (this.#scheduler.hasBatch) {
-      const batch = this.#scheduler.takeBatch();
-      if (this.#hasWithdrawn) for (const { position } of batch) this.#replies.error(position, WITHDRAWN);
-      else if (batch.length > 1 && batch[0]!.writes) this.#sendCall(batch, false);
-      else for (const pending of batch) this.#sendAlone(pending);
+    while (this.#scheduler.hasPipeline) {
+      const pipeline = this.#scheduler.takePipeline();
+      if (this.#hasWithdrawn) for (const { position } of pipeline) this.#replies.error(position, WITHDRAWN);
+      else if (pipeline.length > 1 && pipeline[0]!.writes) this.#sendCall(pipeline, false);
+      else for (const pending of pipeline) this.#sendAlone(pending);
     }
   };
 
@@ -130,8 +130,8 @@ export class Dispatcher implements ReplySink {
     this.#scheduler.replied(pending);
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
-    if (!this.#scheduler.hasBatch || this.#isFlushScheduled) return;
-    // The replica may still be in the middle of replying, and must not be reentered. So send the next batch later.
+    if (!this.#scheduler.hasPipeline || this.#isFlushScheduled) return;
+    // The replica may still be in the middle of replying, and must not be reentered. So send the next pipeline later.
     this.#isFlushScheduled = true;
     guard.later(this.flush);
   }
@@ -168,24 +168,24 @@ export class Dispatcher implements ReplySink {
       }
       if (response.kind === "error" && this.#resend(pending, response.error)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
-      if (pending.batch === undefined) this.#writeResponse(pending, response);
-      else if (value === undefined) this.#failBatch(pending.batch, response);
+      if (pending.pipeline === undefined) this.#writeResponse(pending, response);
+      else if (value === undefined) this.#failPipeline(pending.pipeline, response);
       else this.#writeResult(pending, value);
     } catch (error) {
-      this.fail(position, error, pending.batch);
+      this.fail(position, error, pending.pipeline);
     }
   }
 
-  /** Replies with an error for an exception. `batch`: the commands that share the request of the one at `position`. */
+  /** Replies with an error for an exception. `pipeline`: the commands that share the request of the one at `position`. */
   fail(
     position: number,
     error: unknown,
-    batch: readonly { readonly position: number }[] = [{ position }],
+    pipeline: readonly { readonly position: number }[] = [{ position }],
   ): void {
     const { log } = this.#client.server;
     const text = error instanceof CommandError ? error.message : errorText(failureResponse(error, log));
     this.#replies.abort();
-    for (const failed of batch) this.#replies.error(failed.position, text);
+    for (const failed of pipeline) this.#replies.error(failed.position, text);
   }
 
   #mix(exec: PendingCommand, commands: readonly QueuedCommand[]): void {
@@ -193,7 +193,7 @@ export class Dispatcher implements ReplySink {
     new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
       const command = commandIn(findCommand(args[0]!)!, args);
       // The command may send a request of its own at this position.
-      exec.batch = undefined;
+      exec.pipeline = undefined;
       exec.read = undefined;
       this.#guard(position, () => command.run!(this.#client, args, position));
     });
@@ -232,14 +232,14 @@ export class Dispatcher implements ReplySink {
     else this.#guard(position, () => this.sendParts(command.translate!, args, position));
   }
 
-  #sendCall(batch: readonly PendingCommand[], withTexts: boolean): void {
-    const first = batch[0]!;
+  #sendCall(pipeline: readonly PendingCommand[], withTexts: boolean): void {
+    const first = pipeline[0]!;
     try {
-      const request = callOf(this.#client, batch, withTexts);
-      first.batch = batch;
+      const request = callOf(this.#client, pipeline, withTexts);
+      first.pipeline = pipeline;
       this.#request(first, request, request.kind === "query");
     } catch (error) {
-      this.fail(first.position, error, batch);
+      this.fail(first.position, error, pipeline);
     }
   }
 
@@ -259,9 +259,9 @@ export class Dispatcher implements ReplySink {
 
   /** Handles an error for a whole request, of which nothing was executed. `false`: the error is final. */
   #resend(pending: PendingCommand, error: ErrorName): boolean {
-    const { command, batch, read } = pending;
-    if (batch === undefined) return false;
-    if (error === "TOO_LARGE") return this.#resendRefused(pending, batch);
+    const { command, pipeline, read } = pending;
+    if (pipeline === undefined) return false;
+    if (error === "TOO_LARGE") return this.#resendRefused(pending, pipeline);
     if (error !== "CROSS_SHARD") return false;
     if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
       // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a read of the leader.
@@ -269,7 +269,7 @@ export class Dispatcher implements ReplySink {
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
-      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+      if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       // A split that this node does not know of may have separated the keys. Neither the coordinator nor the parts, which use one shard
       // each, depend on that knowledge.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
@@ -278,13 +278,13 @@ export class Dispatcher implements ReplySink {
     return true;
   }
 
-  /** Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of its batch. */
-  #resendRefused(first: PendingCommand, batch: readonly PendingCommand[]): boolean {
-    if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+  /** Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of its pipeline. */
+  #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
+    if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
     if (first.isGuest) {
       first.isGuest = false;
       first.plan = "step";
-    } else if (batch.length === 1) {
+    } else if (pipeline.length === 1) {
       if (first.isDivisibleRead) this.#divide(first, VALUE_BYTES_MAX);
       return first.isDivisibleRead;
     }
@@ -301,7 +301,7 @@ export class Dispatcher implements ReplySink {
   /** Sends a step again, in parts. */
   #divide(pending: PendingCommand, expectedBytes: number): void {
     const { command, args, position } = pending;
-    pending.batch = undefined;
+    pending.pipeline = undefined;
     pending.read = undefined;
     this.#later(pending, () => this.sendParts(command.translate!, args, position, expectedBytes));
   }
@@ -329,7 +329,7 @@ export class Dispatcher implements ReplySink {
 
   #writeResult(first: PendingCommand, result: Uint8Array): void {
     const { server, connection } = this.#client;
-    const batch = first.batch!;
+    const pipeline = first.pipeline!;
     const decoded = decodeResult(result);
     const { replies, messages, blocked, part } = decoded;
     if (blocked !== undefined || part !== undefined) {
@@ -337,28 +337,28 @@ export class Dispatcher implements ReplySink {
       else this.#wait(first, blocked, replies[0]!);
       return;
     }
-    // The leader has executed nothing, for example because it lacks the text of a script. Send the batch again, with the texts.
+    // The leader has executed nothing, for example because it lacks the text of a script. Send the pipeline again, with the texts.
     if (replies.length === 0) {
       if (first.blocking !== undefined && connection.hasLeft) connection.finish();
-      else server.guard.later(() => this.#sendCall(batch, true));
+      else server.guard.later(() => this.#sendCall(pipeline, true));
       return;
     }
     if (first.isDivisibleRead && isError(replies[0]!)) {
       // The command has exceeded a limit of one step. Any other error occurs again in the parts.
-      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+      if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       this.#divide(first, VALUE_BYTES_MAX);
       return;
     }
     // The leader may end a pipeline after any step. The remaining commands return to their queue.
-    if (replies.length < batch.length) {
-      this.#scheduler.putBack(batch.slice(replies.length));
-      first.batch = batch.slice(0, replies.length);
+    if (replies.length < pipeline.length) {
+      this.#scheduler.putBack(pipeline.slice(replies.length));
+      first.pipeline = pipeline.slice(0, replies.length);
     }
     for (const { topic, channel, content } of messages) {
       publishToAll(server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
     }
     for (let i = 0; i < replies.length; i++) {
-      const { position, tracking } = batch[i]!;
+      const { position, tracking } = pipeline[i]!;
       tracking?.executed(decoded.scriptKeys?.[i], decoded.record);
       this.#replies.begin(position).raw(replies[i]!);
       this.#replies.end(position);
@@ -422,14 +422,14 @@ export class Dispatcher implements ReplySink {
     this.#replies.list(pending.position, reply);
   }
 
-  #failBatch(batch: readonly PendingCommand[], response: ClientResponse): void {
-    // If the batch certainly had no effect, its reads are sent again: a node that rejects writes may still serve them. After an unknown
-    // outcome they fail too, because a repeated read could see a write that followed it in the batch.
+  #failPipeline(pipeline: readonly PendingCommand[], response: ClientResponse): void {
+    // If the pipeline certainly had no effect, its reads are sent again: a node that rejects writes may still serve them. After an unknown
+    // outcome they fail too, because a repeated read could see a write that followed it in the pipeline.
     const retriesReads =
-      batch.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
-    const reads = retriesReads ? batch.filter(({ writes }) => !writes) : [];
+      pipeline.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
+    const reads = retriesReads ? pipeline.filter(({ writes }) => !writes) : [];
     if (reads.length > 0) this.#scheduler.putBack(reads);
-    for (const { writes, position } of batch) {
+    for (const { writes, position } of pipeline) {
       if (writes || !retriesReads) this.#replies.error(position, errorText(response));
     }
   }

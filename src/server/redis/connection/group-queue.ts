@@ -3,21 +3,21 @@ import { BATCH_WEIGHT_MAX, weightOf } from "../../../../protocol/client/coordina
 import type { Script } from "../../../redis/lua/script.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
-import { BATCH_BYTES_MAX } from "./plan.ts";
+import { PIPELINE_BYTES_MAX } from "./plan.ts";
 import { isBefore } from "./reply-position.ts";
 
-const BATCH_STEPS_MAX = 1024;
-/** After the leader has ended a batch early, the next one has at most this many times the executed steps. */
-const BATCH_GROWTH = 8;
+const PIPELINE_STEPS_MAX = 1024;
+/** After the leader has ended a pipeline early, the next one has at most this many times the executed steps. */
+const PIPELINE_GROWTH = 8;
 
 /**
- * One connection's writes to one Raft group or to the coordinator, and the reads that depend on them. Only one batch is in flight. So neither a failover nor
- * a leader that ends a batch early can reorder the commands, and those that arrive meanwhile form the next batch.
+ * One connection's writes to one Raft group or to the coordinator, and the reads that depend on them. Only one pipeline is in flight. So neither a failover nor
+ * a leader that ends a pipeline early can reorder the commands, and those that arrive meanwhile form the next pipeline.
  */
 export class GroupQueue {
   #waiting: PendingCommand[];
   #inFlight = 0;
-  #stepsMax = BATCH_STEPS_MAX;
+  #stepsMax = PIPELINE_STEPS_MAX;
 
   constructor(first: PendingCommand) {
     this.#waiting = [first];
@@ -35,17 +35,17 @@ export class GroupQueue {
     this.#waiting.push(pending);
   }
 
-  /** Takes the next batch: a write and what follows it, or else the reads before the first write, which need not enter the log. */
+  /** Takes the next pipeline: a write and what follows it, or else the reads before the first write, which need not enter the log. */
   take(): readonly PendingCommand[] {
     const waiting = this.#waiting;
-    this.#inFlight = waiting.length === 1 ? 1 : this.#batchLength(waiting);
+    this.#inFlight = waiting.length === 1 ? 1 : this.#pipelineLength(waiting);
     if (this.#inFlight < waiting.length) return waiting.splice(0, this.#inFlight);
     this.#waiting = [];
     return waiting;
   }
 
   /**
-   * Like `take`, but skips the commands of other groups, at each of which the leader would end the batch. A script or transaction may use
+   * Like `take`, but skips the commands of other groups, at each of which the leader would end the pipeline. A script or transaction may use
    * any key of the former group, so it keeps its place.
    */
   takeAfterSplit(groups: GroupMap): readonly PendingCommand[] {
@@ -55,33 +55,33 @@ export class GroupQueue {
     const group = groupOf(first);
     // A separate read must not skip commands, because a long reply waits for all earlier ones.
     if (!first.writes || group === SEVERAL_GROUPS) return this.take();
-    const batch: PendingCommand[] = [];
+    const pipeline: PendingCommand[] = [];
     for (const pending of this.#waiting) {
       const next = groupOf(pending);
       if (next === SEVERAL_GROUPS) break;
-      if (next === group) batch.push(pending);
+      if (next === group) pipeline.push(pending);
     }
-    batch.length = this.#batchLength(batch);
-    const taken = new Set(batch);
+    pipeline.length = this.#pipelineLength(pipeline);
+    const taken = new Set(pipeline);
     this.#waiting = this.#waiting.filter((pending) => !taken.has(pending));
-    this.#inFlight = batch.length;
-    return batch;
+    this.#inFlight = pipeline.length;
+    return pipeline;
   }
 
-  /** A command of the batch in flight has replied. */
+  /** A command of the pipeline in flight has replied. */
   replied(): void {
     this.#inFlight--;
-    if (this.#stepsMax < BATCH_STEPS_MAX) this.#stepsMax++;
+    if (this.#stepsMax < PIPELINE_STEPS_MAX) this.#stepsMax++;
   }
 
-  /** Puts back the commands of the batch in flight that the leader has not executed. Call it before the others reply. */
+  /** Puts back the commands of the pipeline in flight that the leader has not executed. Call it before the others reply. */
   putBack(rest: readonly PendingCommand[]): void {
     this.#inFlight -= rest.length;
-    this.#stepsMax = Math.min(BATCH_STEPS_MAX, BATCH_GROWTH * this.#inFlight);
+    this.#stepsMax = Math.min(PIPELINE_STEPS_MAX, PIPELINE_GROWTH * this.#inFlight);
     this.#waiting = [...rest, ...this.#waiting].sort((a, b) => (isBefore(a.position, b.position) ? -1 : 1));
   }
 
-  #batchLength(commands: readonly PendingCommand[]): number {
+  #pipelineLength(commands: readonly PendingCommand[]): number {
     const isRead = !commands[0]!.writes;
     const named: Script[] = [];
     let bytes = 0;
@@ -99,7 +99,7 @@ export class GroupQueue {
         named.push(script);
         bytes += script.text.length;
       }
-      if (bytes > BATCH_BYTES_MAX || length >= this.#stepsMax || (isRead && pending.writes)) break;
+      if (bytes > PIPELINE_BYTES_MAX || length >= this.#stepsMax || (isRead && pending.writes)) break;
       length++;
     }
     return Math.max(1, length);

@@ -1,21 +1,21 @@
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import type { ListItems } from "../../../redis/reply.ts";
 
-/** Limits of what is written in one step. */
-const STEP_ITEMS = 1000;
-const STEP_BYTES = 256 * 1024;
+/** Limits of what is written in one slice. */
+const SLICE_ITEMS = 1000;
+const SLICE_BYTES = 256 * 1024;
 
-/** A reply that is written in steps, as the client reads it. */
+/** A reply that is written in slices, as the client reads it. */
 export interface LongReply {
   /** Released when the reply is complete. */
   readonly reservedBytes: number;
-  /** Whether a single step writes the whole reply. */
+  /** Whether a single slice writes the whole reply. */
   readonly isShort: boolean;
   /** Writes the next part. Returns whether the reply is complete. */
   write(writer: RespWriter): boolean;
 }
 
-/** The reply to a command on many keys. A long one is written in steps, between which other clients are served. */
+/** The reply to a command on many keys. A long one is written in slices, between which other clients are served. */
 export class ListReply implements LongReply {
   readonly #items: ListItems;
   readonly reservedBytes: number;
@@ -28,7 +28,7 @@ export class ListReply implements LongReply {
   }
 
   get isShort(): boolean {
-    return this.#items.length <= STEP_ITEMS && this.reservedBytes <= STEP_BYTES;
+    return this.#items.length <= SLICE_ITEMS && this.reservedBytes <= SLICE_BYTES;
   }
 
   write(writer: RespWriter): boolean {
@@ -37,8 +37,8 @@ export class ListReply implements LongReply {
       writer.arrayHeader(items.length);
       this.#next = 0;
     }
-    const end = Math.min(items.length, this.#next + STEP_ITEMS);
-    for (let bytes = 0; this.#next < end && bytes < STEP_BYTES; this.#next++) {
+    const end = Math.min(items.length, this.#next + SLICE_ITEMS);
+    for (let bytes = 0; this.#next < end && bytes < SLICE_BYTES; this.#next++) {
       const item = items.at(this.#next);
       if (item === undefined) {
         writer.nullBulk();

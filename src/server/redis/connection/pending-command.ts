@@ -58,7 +58,7 @@ export class PendingCommand {
   /** How the response to a native request becomes the reply. */
   shape: Shape | undefined = undefined;
   /** The steps of the call or query in flight, if this command is the first. */
-  batch: readonly PendingCommand[] | undefined = undefined;
+  pipeline: readonly PendingCommand[] | undefined = undefined;
   /** A request that is repeated later if its value does not fit into the output. */
   read: ReadRequest | undefined = undefined;
   orderedRead: OrderedRead | undefined = undefined;

@@ -5,14 +5,14 @@
  *
  * `RespReader` parses the command, and `Admission` in this folder checks its arguments and permissions. `plan`, in this file, decides where it runs.
  * `Scheduler` holds it back while it could overtake an earlier command on the same keys, and collects the writes to each Raft group in
- * batches. `Dispatcher` sends it to the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of
+ * pipelines. `Dispatcher` sends it to the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of
  * the commands.
  *
  * For example, a client sends this pipeline to a cluster with two groups, where `a` is in one group and `b` in the other:
  *
- *     HSET a f 1    step     starts a batch for the group of `a`
+ *     HSET a f 1    step     starts a pipeline for the group of `a`
  *     PING          local    answered at once; the reply waits for that of HSET
- *     HGET a f      step     depends on HSET, so it joins the batch, which is sent as one `call`
+ *     HGET a f      step     depends on HSET, so it joins the pipeline, which is sent as one `call`
  *     GET b         native   depends on nothing, so it is sent at once, as a `get`
  *     DEL a b       coordinated    waits for the commands on its keys, and then goes to the coordinator
  *
@@ -33,13 +33,13 @@ import type { CommandContext } from "../context.ts";
  * - `step`: the leader of one Raft group executes the command atomically, as a step of a `call` or `query`.
  * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it (`src/coordinator`).
  * - `doubleRead`: a read of strings in several groups, which needs no coordinator (`double-read.ts`).
- * - `native`: a step while it is in a batch. On its own, the command is sent like `parts`.
+ * - `native`: a step while it is in a pipeline. On its own, the command is sent like `parts`.
  * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or leaderless keyspace serves.
  */
 export type Plan = "local" | "step" | "coordinated" | "doubleRead" | "native" | "parts";
 
-/** The most bytes of a batch. A larger command is sent alone. */
-export const BATCH_BYTES_MAX = 1024 * 1024;
+/** The most bytes of a pipeline. A larger command is sent alone. */
+export const PIPELINE_BYTES_MAX = 1024 * 1024;
 
 interface Admitted {
   readonly command: Command;
@@ -78,7 +78,7 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.row.touchesKeys) return "step";
   // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the result of a call names that
   // record. A large write stays native anyway, because a call limits the size of a write and its reply together.
-  if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= BATCH_BYTES_MAX)
+  if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
   // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for the scripts of other groups.
   return "native";

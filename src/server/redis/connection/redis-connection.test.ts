@@ -366,7 +366,7 @@ test.each([
     "a command on many keys",
     `MGET ${Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `k${i}`).join(" ")}\r\n`,
   ],
-])("%s is executed in short steps, between which other clients are served", async (_what, text) => {
+])("%s is executed in time slices, between which other clients are served", async (_what, text) => {
   const clock = systemClock();
   const { port, handler } = await start({}, { clock });
   /** How many requests were executed between two callbacks of the clock. */

@@ -266,7 +266,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     }
   }
 
-  sendBatches(): void {
+  sendQueued(): void {
     this.#dispatcher.flush();
   }
 
@@ -294,7 +294,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   closed(): void {
     this.server.closed(this);
     // Admitted writes are executed even if the client does not wait for their replies.
-    if (this.#scheduler.hasBatch) this.server.guard.later(this.#dispatcher.flush);
+    if (this.#scheduler.hasPipeline) this.server.guard.later(this.#dispatcher.flush);
   }
 
   // What commands need.

@@ -27,17 +27,17 @@ const HEADER_BYTES = 256;
  */
 export function callOf(
   { database, protocolVersion }: Client,
-  batch: readonly PendingCommand[],
+  queued: readonly PendingCommand[],
   withTexts: boolean,
   cursor = 0,
 ): LocalCall {
-  const { step, key, homeKey, isReadOnly, isDivisibleRead, blocking, plan } = batch[0]!;
+  const { step, key, homeKey, isReadOnly, isDivisibleRead, blocking, plan } = queued[0]!;
   const isCoordinated = plan === "coordinated";
   const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
   const steps: Step[] = [];
   let bytes = HEADER_BYTES;
   let wantsScriptKeys = false;
-  for (const pending of batch) {
+  for (const pending of queued) {
     steps.push(pending.step);
     bytes += pending.bytes || sizeOfStep(pending.step);
     wantsScriptKeys ||= pending.tracking?.wantsKeys === true;

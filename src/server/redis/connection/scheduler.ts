@@ -12,7 +12,7 @@ import type { ReplyQueue } from "./reply-queue.ts";
  *
  * - `direct`: at once, in a request of its own.
  * - `lone`: like `direct`, but no other command is pending or has arrived, so its keys need not be tracked yet.
- * - `queued`: through the queue of its Raft group, in a batch with its neighbors.
+ * - `queued`: through the queue of its Raft group, in a pipeline with its neighbors.
  * - `coordinated`: through the queue for the coordinator.
  */
 export type Route = "lone" | "direct" | "queued" | "coordinated";
@@ -37,7 +37,7 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * pending, the connection sends nothing to other groups.
  *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
- * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
+ * because each pipeline goes to the group of its first key, whose leader ends it before the first step of another group.
  */
 export class Scheduler {
   /** Changes only while no command is pending. */
@@ -82,7 +82,7 @@ export class Scheduler {
     return this.#barrier !== undefined;
   }
 
-  get hasBatch(): boolean {
+  get hasPipeline(): boolean {
     return this.#ready.length > 0;
   }
 
@@ -156,12 +156,12 @@ export class Scheduler {
   }
 
   /** See `GroupQueue.take`. */
-  takeBatch(): readonly PendingCommand[] {
+  takePipeline(): readonly PendingCommand[] {
     const queue = this.#ready.pop()!;
     const groups = this.#client.server.cluster.groupsOf(this.#client.database);
-    const batch = groups === this.#groups ? queue.take() : queue.takeAfterSplit(groups);
-    for (const { bytes } of batch) this.#waitingBytes -= bytes;
-    return batch;
+    const pipeline = groups === this.#groups ? queue.take() : queue.takeAfterSplit(groups);
+    for (const { bytes } of pipeline) this.#waitingBytes -= bytes;
+    return pipeline;
   }
 
   /** See `GroupQueue.putBack`. */
@@ -193,7 +193,7 @@ export class Scheduler {
     this.#lone = undefined;
     if (lone.writes && (lone.plan === "coordinated" || this.#canQueue(lone))) {
       this.enqueue(lone, lone.plan === "coordinated" ? "coordinated" : "queued");
-      this.takeBatch();
+      this.takePipeline();
     } else this.track(lone, "direct");
   }
 

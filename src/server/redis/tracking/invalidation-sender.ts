@@ -25,7 +25,7 @@ export class InvalidationSender {
   readonly #client: TrackedClient;
   #redirect = 0;
   /** The messages of this turn for another node. */
-  #batch: ByteWriter | undefined;
+  #queued: ByteWriter | undefined;
 
   constructor(client: TrackedClient) {
     this.#client = client;
@@ -45,15 +45,15 @@ export class InvalidationSender {
       pushInvalidation(receiver, keys);
     else if (this.isBroken || mayOwn(server.cluster.self, this.#redirect)) this.#reportBroken();
     else {
-      if (this.#batch === undefined) server.later(() => this.#forward());
-      this.#batch ??= new ByteWriter(256);
-      appendCommand(this.#batch, keys);
+      if (this.#queued === undefined) server.later(() => this.#forward());
+      this.#queued ??= new ByteWriter(256);
+      appendCommand(this.#queued, keys);
     }
   }
 
   #forward(): void {
-    const content = this.#batch!.view();
-    this.#batch = undefined;
+    const content = this.#queued!.view();
+    this.#queued = undefined;
     sendToConnection(this.#client, this.#redirect, content, (result) => {
       if (result === "closed" || result === "denied") this.#reportBroken();
       // The receiver may be alive and lack an invalidation. A client empties its cache when it loses a connection.

@@ -2,7 +2,7 @@
  * `flotilla import --follow`: attaches to Redis as a replica, loads its snapshot, and applies its stream of writes until the cut-over.
  * `docs/internals/decisions/following-redis.md` explains the design. For example, a client of the source sends `INCR n`:
  *
- * 1. `Replica` receives the command at offset 700, and appends it to its `Spool`.
+ * 1. `RedisReplica` receives the command at offset 700, and appends it to its `Spool`.
  * 2. `Follower` takes it into the next round, which begins at offset 650. `UnitReader` makes it a unit with the id 700.
  * 3. `Applier` puts it into the lane of its shard, and `Target` sends `MULTI`, `IMPORTMARK n SET ...`, `INCR n`, `EXEC`. The new mark says
  *    that everything before 650 is applied, and so is 700.
@@ -19,7 +19,7 @@ import { Applier } from "./applier.ts";
 import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
 import { Follower } from "./follower.ts";
 import type { FoundCopy, Mark, Position } from "./marks.ts";
-import { BacklogLost, Replica } from "./replica.ts";
+import { BacklogLost, RedisReplica } from "./replica.ts";
 import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
 import { SLOTS_MOVED, Source } from "./source.ts";
 import { Target } from "./target.ts";
@@ -83,7 +83,7 @@ class Run {
   readonly #options: FollowOptions;
   readonly #result: FollowResult;
   readonly #target: Target;
-  readonly #replicas: Replica[] = [];
+  readonly #replicas: RedisReplica[] = [];
   #hasCaughtUp = false;
 
   constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
@@ -170,7 +170,7 @@ class Run {
     const openFile = () => openTemporaryFile(job, this.#options.temporaryDirectory);
     const attempts = await Promise.allSettled(
       source.primaries.map((_, primary) =>
-        Replica.attach({ job, openFile, connect: () => source.connect(primary) }, from?.[primary]),
+        RedisReplica.attach({ job, openFile, connect: () => source.connect(primary) }, from?.[primary]),
       ),
     );
     for (const attempt of attempts) if (attempt.status === "fulfilled") this.#replicas.push(attempt.value);

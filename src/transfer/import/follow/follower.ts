@@ -4,7 +4,7 @@ import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { dueTimeOf } from "./due-time.ts";
 import type { Position } from "./marks.ts";
-import type { Replica } from "./replica.ts";
+import type { RedisReplica } from "./replica.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
 import { PIECE_MS } from "./spool.ts";
 import type { Target } from "./target.ts";
@@ -16,7 +16,7 @@ export interface FollowerParts {
   readonly source: Source;
   readonly target: Target;
   readonly applier: Applier;
-  readonly replicas: readonly Replica[];
+  readonly replicas: readonly RedisReplica[];
   readonly findKeys: KeyFinder;
 }
 

@@ -32,7 +32,7 @@ const RECONNECT_DELAY_MS = 250;
 /** Valkey sends the deadlines of hash fields only to a replica of this version. */
 const VALKEY_VERSION = "9.0.0";
 
-export class Replica {
+export class RedisReplica {
   readonly spool: Spool;
   replicationId: string;
   /** The offset at which the spool begins. */
@@ -64,9 +64,9 @@ export class Replica {
   }
 
   /** Without `from`, it asks for a snapshot. Throws `BacklogLost`. The replica ends with the job's signal, and must then be closed. */
-  static async attach(deps: ReplicaDependencies, from: Origin | undefined): Promise<Replica> {
+  static async attach(deps: ReplicaDependencies, from: Origin | undefined): Promise<RedisReplica> {
     const { link, origin } = await synchronize(deps, from);
-    return new Replica(deps, link, origin, from === undefined);
+    return new RedisReplica(deps, link, origin, from === undefined);
   }
 
   /** Tells the primary how much the target has, so that WAIT counts the copy as a replica. */

@@ -58,7 +58,7 @@ interface ShardMark {
   version: string;
   applied: readonly AppliedRange[];
   /** Settles when the shard's latest block has ended. */
-  turn: Promise<unknown>;
+  lastWrite: Promise<unknown>;
 }
 
 /** The error of a block with a command that cannot be sent. */
@@ -99,7 +99,11 @@ export class Target {
     this.#run = this.#runner.drawToken().toString(36);
     this.#default = this.#databaseOf(client, slotOf, keyPerShard(this.#runner.shards));
     this.#databases.set(0, this.#default);
-    this.#marks = this.#default.shardKeys.map(() => ({ version: "", applied: [], turn: Promise.resolve() }));
+    this.#marks = this.#default.shardKeys.map(() => ({
+      version: "",
+      applied: [],
+      lastWrite: Promise.resolve(),
+    }));
   }
 
   /** Creates the database if it is missing. `number` must be below `DATABASES`. */
@@ -214,7 +218,7 @@ export class Target {
     const at = block.commands.findIndex((args) => !fitsRespLimits(args));
     if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
     const mark = this.#marks[block.database.shardOf(block.key)]!;
-    const result = mark.turn.then(async () => {
+    const result = mark.lastWrite.then(async () => {
       this.#job.signal.throwIfAborted();
       const savedMs = Math.round(this.#job.env.clock.wallMs());
       const state = { ...this.state!, savedMs, keyspaces: [...this.#keyspaces] };
@@ -224,7 +228,7 @@ export class Target {
       if (outcome.kind === "applied") mark.applied = applied;
       return outcome;
     });
-    mark.turn = result.catch(() => undefined);
+    mark.lastWrite = result.catch(() => undefined);
     return await result;
   }
 

@@ -8,7 +8,7 @@ import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import type { Item, Value } from "../../items.ts";
 import type { Job } from "../../job.ts";
-import type { Batch } from "../source.ts";
+import type { ItemPage } from "../source.ts";
 import { valueOfFound } from "./found-items.ts";
 import {
   ErrorReply,
@@ -31,7 +31,7 @@ export async function* scanDatabase(
   keyspace: string | undefined,
   isRedis7: boolean,
   { progress }: Job,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const deadlineCommand = isRedis7 ? "PEXPIRETIME" : "PTTL";
   let pageKeys = 1;
   // Only for its name in errors.
@@ -49,15 +49,15 @@ export async function* scanDatabase(
     ]);
     reads.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
 
-    let batch: Item[] = [];
-    let batchBytes = 0;
+    let itemPage: Item[] = [];
+    let itemBytes = 0;
     let pageBytes = 1;
     for (const key of keys) {
       const [payload, deadline] = (await reads.receive(2)) as [RedisReply, RedisReply];
       const baseMs = isRedis7 ? 0 : reads.sentMs;
       progress.advance(1);
       if (payload instanceof ErrorReply && /^NOPERM .* to access /.test(payload.text)) {
-        batch.push({ kind: "refused", keyspace, key, reason: shorten(payload.text) });
+        itemPage.push({ kind: "refused", keyspace, key, reason: shorten(payload.text) });
         continue;
       }
       accepted(link, "DUMP", payload);
@@ -65,21 +65,21 @@ export async function* scanDatabase(
       if (typeof time !== "number") throw link.unexpected();
       if (payload === null || time === NO_KEY) continue;
       const source = sourceOf(link, payload);
-      batchBytes += source.remaining;
+      itemBytes += source.remaining;
       pageBytes += source.remaining;
       const value = valueOfPayload(source);
-      batch.push(
+      itemPage.push(
         typeof value === "string"
           ? { kind: "refused", keyspace, key, reason: value }
           : { kind: "key", keyspace, key, value, expiresAtMs: time < 0 ? undefined : baseMs + time },
       );
       // A spooled payload is larger than this, so the importer reads it before the next one arrives.
-      if (batchBytes < PAGE_BYTES) continue;
-      yield batch;
-      batch = [];
-      batchBytes = 0;
+      if (itemBytes < PAGE_BYTES) continue;
+      yield itemPage;
+      itemPage = [];
+      itemBytes = 0;
     }
-    yield batch;
+    yield itemPage;
     const fitting = Math.ceil((PAGE_BYTES * Math.max(1, keys.length)) / pageBytes);
     pageKeys = Math.min(fitting, 2 * pageKeys, PAGE_KEYS_MAX);
   }

@@ -7,7 +7,7 @@ import type { ReadableFile } from "../../../redis/rdb/file-source.ts";
 import { RdbError } from "../../../redis/rdb/value.ts";
 import type { Item } from "../../items.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
-import type { Batch } from "../source.ts";
+import type { ItemPage } from "../source.ts";
 import { keyspaceOf, refusalOfDatabase, valueOfFound } from "./found-items.ts";
 
 const NOT_FILES: Readonly<Record<string, string>> = {
@@ -15,7 +15,7 @@ const NOT_FILES: Readonly<Record<string, string>> = {
   ESPIPE: "it is a pipe, but an RDB file is read twice; save it as a file first",
 };
 
-export async function* readRdbFile(path: string, job: Job): AsyncGenerator<Batch, void> {
+export async function* readRdbFile(path: string, job: Job): AsyncGenerator<ItemPage, void> {
   const file = job.env.fs.open(path, "read");
   const badInput = (error: unknown, outcome = ""): unknown =>
     error instanceof RdbError

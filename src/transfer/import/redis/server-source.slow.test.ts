@@ -48,8 +48,8 @@ async function read(
 ) {
   const items: string[] = [];
   try {
-    for await (const batch of readRedisServer(url, job, { ...OPTIONS, ...options })) {
-      for (const item of batch) items.push(describeItem(item));
+    for await (const itemPage of readRedisServer(url, job, { ...OPTIONS, ...options })) {
+      for (const item of itemPage) items.push(describeItem(item));
       await onBatch();
     }
   } catch (error) {
@@ -174,7 +174,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       proxy = await TcpProxy.listen(other.port, "127.0.0.1", port);
     };
     const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
-      // The first batch has the functions, and precedes the scan.
+      // The first page has the functions, and precedes the scan.
       if (proxy.connections === 2) await replace();
     });
     await proxy.close();
@@ -214,7 +214,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     ]);
     let proxy = await TcpProxy.listen(redis.port);
     const { port } = proxy;
-    // The first batch holds the libraries, and comes after the survey.
+    // The first page holds the libraries, and comes after the survey.
     const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
       if (
         proxy.connections !== 1 ||

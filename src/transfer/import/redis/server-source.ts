@@ -6,7 +6,7 @@ import { DATABASES } from "../../../../protocol/databases.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import type { Item } from "../../items.ts";
 import { type Job, JobError, type PemTexts } from "../../job.ts";
-import type { Batch } from "../source.ts";
+import type { ItemPage } from "../source.ts";
 import { scanDatabase } from "./database-scan.ts";
 import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
 import { isUnreachable, RedisLink } from "./redis-link.ts";
@@ -51,7 +51,7 @@ export async function* readRedisServer(
   location: string,
   job: Job,
   options: ServerOptions,
-): AsyncGenerator<Batch, void> {
+): AsyncGenerator<ItemPage, void> {
   const url = parseRedisUrl(location);
   // Each step has its own connection, because services close idle ones.
   const connect = connectorOf(url, job, options);

@@ -1,4 +1,4 @@
-/** What the parts of the leaderless mode share on a node. `quorum-host.ts` builds it. */
+/** What the parts of the leaderless mode share on a node. `leaderless-host.ts` builds it. */
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ErrorResponse, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
@@ -7,7 +7,7 @@ import type { Stamp } from "./core/version.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 
-export interface QuorumContext {
+export interface LeaderlessContext {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;

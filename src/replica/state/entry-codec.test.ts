@@ -9,7 +9,7 @@ import {
 import { INDEX_ZERO } from "../../../protocol/ids.ts";
 import { encodeRequirement, type LogCommand } from "../../../protocol/log/log-command.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
+import { EntryEncoder, EntryReader } from "./entry-codec.ts";
 
 const key = new Uint8Array([1]);
 const stamp = { session: 0, sequence: 0, acknowledgedBelow: 0 };
@@ -18,13 +18,13 @@ const increment: LogCommand = { kind: "increment", stamp, key, delta: 1n, keyspa
 
 /** The entry that holds `commands`. */
 function entryOf(...commands: readonly LogCommand[]): Uint8Array {
-  const batch = new CommandBatch(new EntryBuffers(1024));
+  const batch = new EntryEncoder(new EntryBuffers(1024));
   for (const command of commands) batch.add(command);
   return batch.take(1, INDEX_ZERO);
 }
 
 function readAll(entry: Uint8Array, program = THIS_PROGRAM): LogCommand[] {
-  const reader = new CommandBatchReader(program);
+  const reader = new EntryReader(program);
   reader.open(entry);
   const commands: LogCommand[] = [];
   for (let command = reader.next(); command !== undefined; command = reader.next()) commands.push(command);
@@ -52,7 +52,7 @@ test("a command of a later version stops the node with the version that it needs
   const writer = buffers.lend();
   encodeRequirement(writer, { level: 9, since: "3.1.0" });
   writer.u8(23);
-  const batch = new CommandBatch(buffers);
+  const batch = new EntryEncoder(buffers);
   batch.addRaw(writer.view());
   expect(() => readAll(batch.take(1, INDEX_ZERO))).toThrow("start the node with Flotilla 3.1.0 or later");
 });

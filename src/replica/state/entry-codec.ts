@@ -1,6 +1,6 @@
 /**
  * The data of a `commands` entry: a header, and the commands that arrived for the group during one turn of the event
- * loop. So the cost of an entry (terms, indexes, log items, messages) is paid per batch, not per command.
+ * loop. So the cost of an entry (terms, indexes, log items, messages) is paid per entry, not per command.
  *
  * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when the entry was
  * made. Sessions and deadlines are judged by that time, and replicas may compact their logs up to the replicatedIndex.
@@ -44,11 +44,11 @@ interface BufferPool {
 }
 
 /** Collects the commands of one entry. */
-export class CommandBatch {
+export class EntryEncoder {
   readonly #buffers: BufferPool;
-  /** Exists while the batch is not empty. */
+  /** Exists while the entry is not empty. */
   #writer: ByteWriter | undefined;
-  /** The feature level that the batch says it needs. */
+  /** The feature level that the entry says it needs. */
   #level = 1;
   #commands: LogCommand[] | undefined = [];
 
@@ -60,12 +60,12 @@ export class CommandBatch {
     return this.#writer?.length ?? HEADER_BYTES;
   }
 
-  /** The commands of the batch, so that the leader need not decode its own entry. `undefined`: one of them had borrowed bytes. */
+  /** The commands of the entry, so that the leader need not decode its own entry. `undefined`: one of them had borrowed bytes. */
   get commands(): readonly LogCommand[] | undefined {
     return this.#commands;
   }
 
-  /** Returns `false` if the entry would be too large. Then, and if it throws, the batch is unchanged. */
+  /** Returns `false` if the entry would be too large. Then, and if it throws, the entry is unchanged. */
   add(request: LogCommand): boolean {
     const writer = this.#begun();
     const required = requirementOf(request);
@@ -92,7 +92,7 @@ export class CommandBatch {
     this.#begun().append(bytes);
   }
 
-  /** Returns the entry's data, owned by the caller, and empties the batch. */
+  /** Returns the entry's data, owned by the caller, and empties the entry. */
   take(timeMs: number, replicatedIndex: LogIndex): Uint8Array {
     const writer = this.#begun();
     patchU64(writer, 0, timeMs);
@@ -102,7 +102,7 @@ export class CommandBatch {
     return data;
   }
 
-  /** Empties the batch. */
+  /** Empties the entry. */
   clear(): void {
     if (this.#writer === undefined) return;
     this.#buffers.giveBack(this.#writer);
@@ -121,7 +121,7 @@ export class CommandBatch {
 }
 
 /** Reads the data of a `commands` entry. Reusable. */
-export class CommandBatchReader {
+export class EntryReader {
   /** What runs on this node. Commands that it does not support are refused. */
   readonly program: Program;
   readonly #reader = new CborReader(new Uint8Array(0));

@@ -27,29 +27,29 @@ export type Route =
 /** The lowest and the highest slot of a request's keys. A group that holds both holds all slots between them. */
 export type SlotSpan = readonly [lowest: number, highest: number];
 
-/** A `NodeConnection`, as seen from a call that it carries. */
-interface CallConnection {
+/** A `NodeConnection`, as seen from a request that it carries. */
+interface RequestConnection {
   readonly address: string;
-  has(call: Call): boolean;
-  forget(call: Call): void;
+  has(pending: PendingRequest): boolean;
+  forget(pending: PendingRequest): void;
 }
 
-/** A `WriteWindow`, as seen from a call that it has admitted. */
-interface CallWindow {
-  finished(call: Call): void;
+/** A `WriteWindow`, as seen from a request that it has admitted. */
+interface RequestWindow {
+  finished(pending: PendingRequest): void;
 }
 
-/** A `ShardSession`, as seen from a call that it has admitted. */
-export interface CallSession extends CallWindow {
+/** A `ShardSession`, as seen from a request that it has admitted. */
+export interface RequestSession extends RequestWindow {
   expired(session: number): void;
-  blocked(call: Call): void;
+  blocked(pending: PendingRequest): void;
 }
 
 /** The first slot of the coordinator's shard. */
 const COORDINATOR_SLOT = 0;
 
 /** A request in flight, with its promise and the state of its attempts. All parts of the client share this object. */
-export class Call implements Deadlined {
+export class PendingRequest implements Deadlined {
   request: Outgoing;
   readonly answer: Answer<unknown>;
   /** -1: the request does not belong to a slot. */
@@ -71,13 +71,13 @@ export class Call implements Deadlined {
   earlier: Deadlined | undefined = undefined;
   later: Deadlined | undefined = undefined;
 
-  /** The connection that has the call; `undefined` between attempts. */
-  connection: CallConnection | undefined = undefined;
+  /** The connection that has the request; `undefined` between attempts. */
+  connection: RequestConnection | undefined = undefined;
   requestId = 0;
   /** The session that stamps it; `undefined` for reads and without sessions. */
-  session: CallSession | undefined = undefined;
+  session: RequestSession | undefined = undefined;
   /** What bounds the writes to its shard, if that is leaderless. */
-  window: CallWindow | undefined = undefined;
+  window: RequestWindow | undefined = undefined;
   settled = false;
   attempts = 0;
   redirects = 0;

@@ -7,15 +7,15 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
-import type { QuorumHost } from "../leaderless/quorum-host.ts";
+import type { LeaderlessHost } from "../leaderless/leaderless-host.ts";
 import { broken } from "../lib/assert.ts";
 import { type ClusterRestore, refusalOfEpoch } from "../replica/state/restore-state.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
-export interface QuorumModeDependencies {
+export interface LeaderlessModeDependencies {
   readonly self: NodeId;
   /** `undefined` until this node has opened its data of leaderless keyspaces. */
-  readonly host: () => QuorumHost | undefined;
+  readonly host: () => LeaderlessHost | undefined;
   /** The replicas of a shard, as far as this node knows. */
   readonly replicasOf: (shard: ShardId) => readonly NodeId[];
   /** Whether this node has a replica that may answer for the shard. */
@@ -28,14 +28,14 @@ export interface QuorumModeDependencies {
 
 const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderless keyspaces; try again");
 
-export class QuorumMode implements Mode {
+export class LeaderlessMode implements Mode {
   /** A write may happen twice: then the same value wins as if it had happened once. */
   readonly hasLeader = false;
-  readonly #deps: QuorumModeDependencies;
+  readonly #deps: LeaderlessModeDependencies;
   /** By shard: the replica that was the last to refuse a request. It may reach no majority. */
   readonly #refusing = new Map<ShardId, NodeId>();
 
-  constructor(deps: QuorumModeDependencies) {
+  constructor(deps: LeaderlessModeDependencies) {
     this.#deps = deps;
   }
 

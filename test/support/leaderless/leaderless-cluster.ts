@@ -18,7 +18,7 @@ import type { KeyspaceRequest } from "../../../src/leaderless/coordinator.ts";
 import { ReplicaSets } from "../../../src/leaderless/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/leaderless/core/version.ts";
 import { recordsOfShard } from "../../../src/leaderless/keys.ts";
-import { QuorumHost } from "../../../src/leaderless/quorum-host.ts";
+import { LeaderlessHost } from "../../../src/leaderless/leaderless-host.ts";
 import { DEFAULT_REPAIR, type RepairSettings } from "../../../src/leaderless/repair.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
@@ -33,14 +33,14 @@ export const LWW: QuorumSettings = { read: "quorum", write: "quorum", conflicts:
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} } as unknown as Log;
 
 interface Member {
-  host: QuorumHost;
+  host: LeaderlessHost;
   engine: MemoryEngine;
   isUp: boolean;
   /** Added to the clock that stamps writes. */
   skewMs: number;
 }
 
-export class QuorumCluster {
+export class LeaderlessCluster {
   readonly clock = new VirtualClock();
   readonly members = new Map<NodeId, Member>();
   readonly nodes: readonly NodeId[];
@@ -92,7 +92,7 @@ export class QuorumCluster {
       endOfTurn: (callback: () => void) => this.clock.endOfTurn(() => member.isUp && callback()),
       timer: (ms: number, callback: () => void) => this.clock.timer(ms, () => member.isUp && callback()),
     };
-    member.host = new QuorumHost({
+    member.host = new LeaderlessHost({
       self: node,
       actor: this.#actorOf(engine),
       clock,

@@ -8,7 +8,7 @@ import {
   type Put,
   type QuorumLevel,
 } from "../../protocol/messages.ts";
-import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/leaderless/quorum-cluster.ts";
+import { KEYSPACE, LeaderlessCluster, LWW, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -50,13 +50,20 @@ async function turns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-async function started(...options: ConstructorParameters<typeof QuorumCluster>): Promise<QuorumCluster> {
-  const cluster = new QuorumCluster(...options);
+async function started(
+  ...options: ConstructorParameters<typeof LeaderlessCluster>
+): Promise<LeaderlessCluster> {
+  const cluster = new LeaderlessCluster(...options);
   await cluster.pass(10);
   return cluster;
 }
 
-async function read(cluster: QuorumCluster, node: never, key: string, level: Get["consistency"] = "quorum") {
+async function read(
+  cluster: LeaderlessCluster,
+  node: never,
+  key: string,
+  level: Get["consistency"] = "quorum",
+) {
   const answer = await cluster.answer(node, get(key, level));
   if (answer.kind !== "value") return answer;
   return answer.value === undefined ? undefined : fromUtf8(answer.value);
@@ -296,7 +303,12 @@ describe("an acknowledged write of a leaderless keyspace", () => {
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
 
   /** Writes `value` to `node` alone. */
-  async function putAlone(cluster: QuorumCluster, node: never, key: string, value: string): Promise<void> {
+  async function putAlone(
+    cluster: LeaderlessCluster,
+    node: never,
+    key: string,
+    value: string,
+  ): Promise<void> {
     cluster.isolate(node);
     await cluster.answer(node, put(key, value, "one"));
     cluster.heal();

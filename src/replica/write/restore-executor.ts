@@ -1,4 +1,4 @@
-/** Executes the steps of a restore (`RestoreData`) on a group's leader. */
+/** Executes the requests of a restore (`RestoreData`) on a group's leader. */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
@@ -6,7 +6,7 @@ import { decodeMutation, encodeMutation } from "../../../protocol/log/mutations.
 import type { RestoreData } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { DataError } from "../../data/errors.ts";
-import type { CommandBatch } from "../state/command-batch.ts";
+import type { EntryEncoder } from "../state/entry-codec.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import {
   type ClusterRestore,
@@ -17,9 +17,9 @@ import {
 import type { Overlay } from "./overlay.ts";
 import { RestoredMutations } from "./restored-mutations.ts";
 
-export interface StepResult {
+export interface RestoreOutcome {
   readonly response: WriteResponse;
-  /** The group's revision after the step. Its mutations are in the overlay. */
+  /** The group's revision after the request. Its mutations are in the overlay. */
   readonly revision: number;
   /** See `WriteTransaction.editedBytes`. */
   readonly editedBytes: number;
@@ -33,7 +33,7 @@ const PAGES_BYTES = 512 * 1024;
 /** Leaves room for the revisions of centuries. */
 const BASE_REVISION_MAX = 2 ** 52;
 
-export class RestoreSteps {
+export class RestoreExecutor {
   /** The group's restore after the pending writes. */
   current: GroupRestore | undefined;
   readonly #machine: Pick<KeyValueMachine, "data" | "activeRestore">;
@@ -61,12 +61,12 @@ export class RestoreSteps {
   }
 
   /** `revision`: that of the last executed write. Throws `DataError` for invalid data. */
-  execute(request: RestoreData, revision: number, nowMs: number, batch: CommandBatch): StepResult {
+  execute(request: RestoreData, revision: number, nowMs: number, encoder: EntryEncoder): RestoreOutcome {
     try {
       switch (request.step) {
         case "check":
         case "begin":
-          return this.#begin(request, revision, nowMs, batch);
+          return this.#begin(request, revision, nowMs, encoder);
         case "add":
         case "replay":
           return this.#write(request, revision);
@@ -84,8 +84,8 @@ export class RestoreSteps {
     { step, epoch, position }: RestoreData,
     revision: number,
     nowMs: number,
-    batch: CommandBatch,
-  ): StepResult {
+    encoder: EntryEncoder,
+  ): RestoreOutcome {
     const { current } = this;
     const { data } = this.#machine;
     const isUnfinished = current !== undefined && current.epoch !== this.#cluster()?.finishedEpoch;
@@ -96,13 +96,13 @@ export class RestoreSteps {
     if (position > BASE_REVISION_MAX)
       throw new DataError("BAD_REQUEST", `the revision ${position} is too high`);
     const baseRevision = Math.max(revision + 1, position + 1, revisionAt(nowMs));
-    batch.add({ kind: "effects", revision: baseRevision, completion: undefined, mutations: [] });
-    batch.add({ kind: "restore", step: "begin", epoch });
+    encoder.add({ kind: "effects", revision: baseRevision, completion: undefined, mutations: [] });
+    encoder.add({ kind: "restore", step: "begin", epoch });
     this.current = { epoch, baseRevision };
     return { response, revision: baseRevision, editedBytes: 0 };
   }
 
-  #write({ step, position, data }: RestoreData, revision: number): StepResult {
+  #write({ step, position, data }: RestoreData, revision: number): RestoreOutcome {
     const { baseRevision } = this.current!;
     const mutations = new RestoredMutations(this.#machine.data, this.#overlay, baseRevision, step === "add");
     let done = revision - baseRevision;

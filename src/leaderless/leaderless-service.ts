@@ -6,33 +6,33 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, LeaderlessStatus } from "../../protocol/messages.ts";
 import type { Engine, EngineStats } from "../storage/engine.ts";
-import type { QuorumHost } from "./quorum-host.ts";
+import type { LeaderlessHost } from "./leaderless-host.ts";
 
-export interface QuorumServiceDependencies {
+export interface LeaderlessServiceDependencies {
   /** Whether this node has data of leaderless keyspaces. */
   readonly hasData: boolean;
   readonly openEngine: () => Promise<Engine>;
-  readonly createHost: (engine: Engine) => QuorumHost;
+  readonly createHost: (engine: Engine) => LeaderlessHost;
   /** Gets what an earlier life of this node has passed to `keepKeyspaces`. */
   readonly onNotes: (notes: Uint8Array) => void;
   readonly onFatal: (error: Error) => void;
 }
 
-export class QuorumService {
-  readonly #deps: QuorumServiceDependencies;
+export class LeaderlessService {
+  readonly #deps: LeaderlessServiceDependencies;
   #engine: Engine | undefined;
   #opening: Promise<void> | undefined;
-  #host: QuorumHost | undefined;
+  #host: LeaderlessHost | undefined;
   /** The leaderless keyspaces that this node has heard of, the id of the next keyspace, and all that it knows of them. */
   #known: [live: ReadonlySet<KeyspaceId>, next: KeyspaceId, notes: Uint8Array] | undefined;
 
-  constructor(deps: QuorumServiceDependencies) {
+  constructor(deps: LeaderlessServiceDependencies) {
     this.#deps = deps;
     if (deps.hasData) this.open();
   }
 
   /** `undefined` until it is open. */
-  get host(): QuorumHost | undefined {
+  get host(): LeaderlessHost | undefined {
     return this.#host;
   }
 

@@ -26,17 +26,17 @@ import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../pro
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
-import { Coordinator, type KeyspaceRequest } from "./coordinator.ts";
+import { type KeyspaceRequest, LeaderlessCoordinator } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, msOf, NO_STAMP, type Stamp } from "./core/version.ts";
 import { STOPPED } from "./errors.ts";
 import { Hints } from "./hints.ts";
 import { KEYSPACES_KEY } from "./keys.ts";
+import type { LeaderlessContext } from "./leaderless-context.ts";
 import { Questions } from "./questions.ts";
-import type { QuorumContext } from "./quorum-context.ts";
 import { type Acknowledgement, RecordStore } from "./record-store.ts";
 import { Repair, type RepairSettings } from "./repair.ts";
-import { Replica } from "./replica.ts";
+import { LeaderlessReplica } from "./replica.ts";
 import { ReplicaFrames } from "./replica-frames.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 import { ReplicaReads } from "./replica-reads.ts";
@@ -45,7 +45,7 @@ import { ShardSurvey } from "./shard-survey.ts";
 import { StaleReplicas } from "./stale-replicas.ts";
 import { Stamps } from "./stamps.ts";
 
-export interface QuorumDependencies {
+export interface LeaderlessDependencies {
   readonly self: NodeId;
   readonly actor: Actor;
   readonly clock: Clock;
@@ -71,12 +71,12 @@ export interface QuorumDependencies {
   readonly stats: { read(latencyMs: number): void; write(latencyMs: number): void };
   readonly requestTimeoutMs: number;
   readonly repair: RepairSettings;
-  readonly failureResponse: QuorumContext["failureResponse"];
+  readonly failureResponse: LeaderlessContext["failureResponse"];
   readonly onFatal: (error: Error) => void;
 }
 
 /** How often hints are delivered, and late answers given up. */
-const TURN_MS = 100;
+const TICK_MS = 100;
 /** The first id of a life follows from the time, faster than messages are sent, so that lives do not share ids. */
 const IDS_PER_MS = 1000;
 const IDS = 2 ** 30;
@@ -84,13 +84,13 @@ const NO_VERSION = logIndex(0);
 /** When a full disk has refused to delete the data of dropped keyspaces. */
 const DELETION_RETRY_MS = 5_000;
 
-export class QuorumHost {
-  readonly #deps: QuorumDependencies;
-  readonly #context: QuorumContext;
+export class LeaderlessHost {
+  readonly #deps: LeaderlessDependencies;
+  readonly #context: LeaderlessContext;
   readonly stamps: Stamps;
   readonly #store: RecordStore;
-  readonly #coordinator: Coordinator;
-  readonly #replica: Replica;
+  readonly #coordinator: LeaderlessCoordinator;
+  readonly #replica: LeaderlessReplica;
   readonly #reads: ReplicaReads;
   readonly #survey: ShardSurvey;
   readonly hints: Hints;
@@ -106,7 +106,7 @@ export class QuorumHost {
   #turnScheduled = false;
   #isStopped = false;
 
-  constructor(deps: QuorumDependencies) {
+  constructor(deps: LeaderlessDependencies) {
     const clock = this.#clockUntilStop(deps.clock);
     this.#deps = { ...deps, clock };
     const { engine, isReachable, log, memberSince, self, setsOf, settingsOf } = deps;
@@ -151,7 +151,7 @@ export class QuorumHost {
       send: (node, message) => this.#send(node, message),
       hint: (node, place) => this.hints.add(node, place),
     };
-    this.#replica = new Replica(this.#context);
+    this.#replica = new LeaderlessReplica(this.#context);
     this.#reads = new ReplicaReads({
       context: this.#context,
       accepts: (from, read) => this.#accepts(from, read) && !this.#replica.refusesVersion(from, read),
@@ -161,7 +161,7 @@ export class QuorumHost {
     this.#survey = new ShardSurvey(clock, engine, this.#store);
     this.hints = new Hints(this.#context, engine, takeId);
     this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
-    this.#coordinator = new Coordinator({
+    this.#coordinator = new LeaderlessCoordinator({
       context: this.#context,
       actor: deps.actor,
       engine,
@@ -170,7 +170,7 @@ export class QuorumHost {
     });
     this.#roots = new Roots(this.#context, this.#survey, this.#questions);
     this.repair = new Repair(this.#context, this.#survey, deps.repair, this.#questions, this.#roots);
-    this.#scheduleTurns();
+    this.#scheduleTicks();
   }
 
   /** Executes a request on a shard of which this node has a replica. */
@@ -387,16 +387,16 @@ export class QuorumHost {
     this.#store.commit();
   }
 
-  #scheduleTurns(): void {
-    this.#deps.clock.timer(TURN_MS, () => {
+  #scheduleTicks(): void {
+    this.#deps.clock.timer(TICK_MS, () => {
       const startedMs = this.#deps.clock.nowMs() - this.#deps.requestTimeoutMs;
       const nowMs = this.#deps.clock.nowMs();
       this.#schedule();
       this.#coordinator.tick(startedMs, nowMs);
       this.hints.expire(startedMs);
       this.hints.deliver();
-      this.repair.turn(this.#deps.ledShards);
-      this.#scheduleTurns();
+      this.repair.tick(this.#deps.ledShards);
+      this.#scheduleTicks();
     });
   }
 }
