@@ -1,6 +1,7 @@
 /**
- * `bun run bench:backup` measures the commands that move data: backup beside `tar` with zstd, and restore and import beside
- * `redis-cli --pipe`. Each load goes into a new cluster on loopback. Needs tar, zstd and redis-cli. Linux only.
+ * `bun run bench:backup` measures the commands that move data: backup beside `tar` with zstd, and restore and
+ * import beside `redis-cli --pipe`. Each load goes into a new cluster on loopback. Needs tar, zstd and
+ * redis-cli. Linux only.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** `bun run bench [filter]`: the micro-benchmarks of all parts; `filter` is a regular expression over their names. */
+/**
+ * `bun run bench [filter]`: the micro-benchmarks of all parts; `filter` is a regular expression over their
+ * names.
+ */
 import { run } from "mitata";
 import * as codec from "./codec.bench.ts";
 import * as raft from "./raft.bench.ts";

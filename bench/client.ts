@@ -1,6 +1,7 @@
 /**
- * `bun run bench:client` compares the processor time of the client library with that of ioredis: microseconds a request on Node, 64 requests at a
- * time, values of 100 bytes, medians of rounds in which the clients take turns. One Flotilla node serves both.
+ * `bun run bench:client` compares the processor time of the client library with that of ioredis: microseconds
+ * a request on Node, 64 requests at a time, values of 100 bytes, medians of rounds in which the clients take
+ * turns. One Flotilla node serves both.
  */
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes frames as nodes and clients do, and the same bodies with cbor-x. `get` and `put` have a key of 16
- * bytes and a value of 100. `append` is a bundle with one message of 16 entries of 500 bytes. The results for cbor-x
- * cover the body alone, without frame and checksum.
+ * Encodes and decodes frames as nodes and clients do, and the same bodies with cbor-x. `get` and `put` have a
+ * key of 16 bytes and a value of 100. `append` is a bundle with one message of 16 entries of 500 bytes. The
+ * results for cbor-x cover the body alone, without frame and checksum.
  */
 import { Encoder } from "cbor-x/encode";
 import { bench, do_not_optimize, group } from "mitata";

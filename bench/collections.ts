@@ -3,13 +3,15 @@
  *
  * - cost: commands on a million elements beside the same commands on a thousand.
  * - delay: the longest wait of one client while another reads a million elements.
- * - fields: commands on a million hash fields with deadlines, and the longest wait of a client while they expire.
+ * - fields: commands on a million hash fields with deadlines, and the longest wait of a client while they
+ *   expire.
  * - queue: the rate and the disk space of a list through which ten million jobs pass.
  * - memory: the peak resident memory of a node that is sized for 512 MiB and serves 2 GiB.
- * - uncached: HSET and ZADD on collections ten times as large as such a node's cache, and its restart after `kill -9`.
+ * - uncached: HSET and ZADD on collections ten times as large as such a node's cache, and its restart after
+ *   `kill -9`.
  *
- * Each part starts its own node on a free loopback port. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux
- * only.
+ * Each part starts its own node on a free loopback port. The exit code is 1 if a measurement failed, and 2
+ * for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/load/progress.ts";

@@ -1,6 +1,7 @@
 /**
- * `bun run bench:compaction` simulates the compaction policy without a disk (`engine/sim-store.ts`). It reports the
- * write, space and read amplification of several workloads, by default over a million flushes in all.
+ * `bun run bench:compaction` simulates the compaction policy without a disk (`engine/sim-store.ts`). It
+ * reports the write, space and read amplification of several workloads, by default over a million flushes in
+ * all.
  */
 import { Command, InvalidArgumentError } from "commander";
 import { seededRandom } from "../src/lib/prng.ts";

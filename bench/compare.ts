@@ -1,22 +1,27 @@
 /**
- * `bun run bench:compare` measures Flotilla beside the peers that are installed, and prints one table of ratios:
+ * `bun run bench:compare` measures Flotilla beside the peers that are installed, and prints one table of
+ * ratios:
  *
  * - redis: one node in the text protocol. Needs redis-server and redis-benchmark.
  *
- * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF. Needs redis-server 7.2.
+ * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF.
+ *   Needs redis-server 7.2.
  *
  * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
  *
- * - groups: steps across eight Raft groups, beside one group and beside etcd, and after `kill -9` of the coordinator.
+ * - groups: steps across eight Raft groups, beside one group and beside etcd, and after `kill -9` of the
+ *   coordinator.
  *
- * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is db_bench.
+ * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is
+ *   db_bench.
  *
- * With `--baseline`, another checkout takes turns with both sides under the loads of the first three peers, and in a few more rows.
+ * With `--baseline`, another checkout takes turns with both sides under the loads of the first three peers,
+ * and in a few more rows.
  *
- * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns. Rates depend on
- * what else the machine does; processor time per operation holds on a busy machine, too.
+ * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns.
+ * Rates depend on what else the machine does; processor time per operation holds on a busy machine, too.
  *
  * The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */

@@ -1,6 +1,6 @@
 /**
- * `bun run bench:console` measures the web console in Chromium, on a small cluster and on large ones. Each time is the median of
- * several visits, from the navigation or click until the content is on the page.
+ * `bun run bench:console` measures the web console in Chromium, on a small cluster and on large ones. Each
+ * time is the median of several visits, from the navigation or click until the content is on the page.
  */
 import { Command } from "commander";
 import { chromium, type Locator } from "playwright-core";

@@ -1,6 +1,6 @@
 /**
- * `bun run bench:elastic` measures what it costs a cluster to grow and to lose a node under load. It starts real
- * processes on this machine and prints a line of JSON for each phase:
+ * `bun run bench:elastic` measures what it costs a cluster to grow and to lose a node under load. It starts
+ * real processes on this machine and prints a line of JSON for each phase:
  *
  * - `load`: two nodes get the data.
  *
@@ -14,12 +14,13 @@
  *
  * - `death`: a node is killed, and its shards are replicated again.
  *
- * Latencies come from a closed loop of clients, with half puts and half gets of existing keys. All nodes and clients
- * share the machine, so the latencies show how much each phase slows requests down, not how fast the cluster can be.
+ * Latencies come from a closed loop of clients, with half puts and half gets of existing keys. All nodes and
+ * clients share the machine, so the latencies show how much each phase slows requests down, not how fast the
+ * cluster can be.
  *
- * `--mib N`: amount of data. `--clients N`: requests in flight. `--seconds N`: duration of the phases `before` and
- * `after`. `--shards N`: number of shards. `--lost-after-ms N`: how long a silent node is down before its shards are
- * replicated again.
+ * `--mib N`: amount of data. `--clients N`: requests in flight. `--seconds N`: duration of the phases
+ * `before` and `after`. `--shards N`: number of shards. `--lost-after-ms N`: how long a silent node is down
+ * before its shards are replicated again.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -79,8 +80,8 @@ function votersOn(status: ClusterStatus, alive: readonly string[]): readonly num
 }
 
 /**
- * Waits until every shard has all its voters on `alive` nodes and no move is pending. Resolves to the milliseconds
- * since `sinceMs`.
+ * Waits until every shard has all its voters on `alive` nodes and no move is pending. Resolves to the
+ * milliseconds since `sinceMs`.
  */
 async function untilWhole(client: Client, alive: readonly string[], sinceMs: number): Promise<number> {
   const size = Math.min(REPLICAS, alive.length);
@@ -119,7 +120,8 @@ async function main(): Promise<void> {
 
   sinceMs = performance.now();
   await fourth.start();
-  // The new node is empty at first, and every shard already has all its voters. So wait for its first replica.
+  // The new node is empty at first, and every shard already has all its voters. So wait for its first
+  // replica.
   await eventually("the fourth node has a replica", PHASE_MS_MAX, async () => {
     return (await replicasOn(client, "n4")) > 0;
   });

@@ -1,16 +1,18 @@
 /**
- * `bun run bench:engine` runs the benchmarks of db_bench, the tool of LevelDB and RocksDB, on Flotilla's storage engine,
- * on `classic-level`, which is LevelDB for Bun and Node, and on LMDB. With `--rocksdb` it also runs RocksDB's own program.
+ * `bun run bench:engine` runs the benchmarks of db_bench, the tool of LevelDB and RocksDB, on Flotilla's
+ * storage engine, on `classic-level`, which is LevelDB for Bun and Node, and on LMDB. With `--rocksdb` it
+ * also runs RocksDB's own program.
  *
- * Keys have 16 bytes. Values have 100 bytes and would compress to half, but no engine compresses them. All engines get
- * a block cache of 512 MiB and 10 bloom bits per key, and otherwise keep their defaults; LevelDB and LMDB map their files
- * into memory. They get the same keys in the same order, and each uses its fastest calls for a benchmark
- * (`engine/flotilla.ts`, `engine/classic-level.ts`, `engine/lmdb.ts`).
+ * Keys have 16 bytes. Values have 100 bytes and would compress to half, but no engine compresses them. All
+ * engines get a block cache of 512 MiB and 10 bloom bits per key, and otherwise keep their defaults; LevelDB
+ * and LMDB map their files into memory. They get the same keys in the same order, and each uses its fastest
+ * calls for a benchmark (`engine/flotilla.ts`, `engine/classic-level.ts`, `engine/lmdb.ts`).
  *
- * Benchmarks that share a store form a group (`engine/benchmarks.ts`). Each group of each engine runs in its own
- * process, and the engines take turns to go first. After a benchmark that writes, the clock stops until the engine is
- * idle. So no benchmark pays for the compactions of another, and reads find the tree in its final shape. Benchmarks
- * that read are warmed up (`engine/run-benchmark.ts`), and their results are compared with the content of the store.
+ * Benchmarks that share a store form a group (`engine/benchmarks.ts`). Each group of each engine runs in its
+ * own process, and the engines take turns to go first. After a benchmark that writes, the clock stops until
+ * the engine is idle. So no benchmark pays for the compactions of another, and reads find the tree in its
+ * final shape. Benchmarks that read are warmed up (`engine/run-benchmark.ts`), and their results are compared
+ * with the content of the store.
  *
  * The exit code is 1 if an engine failed or gave a wrong answer, and 2 for invalid arguments.
  */
@@ -100,8 +102,8 @@ class Run {
 
 async function oneRound(options: BenchOptions, round: number, root: string, run: Run): Promise<void> {
   const { engines, ops } = options;
-  // RocksDB's benchmarks run in one go: before the others in every second round, so that a slower time of day affects
-  // all engines.
+  // RocksDB's benchmarks run in one go: before the others in every second round, so that a slower time of day
+  // affects all engines.
   if (options.rocksdb && round % 2 === 1) await rocksdbRound(options, root, run);
   for (const [index, group] of groupsFor(ops).entries()) {
     for (const engine of (index + round) % 2 === 0 ? engines : engines.toReversed()) {

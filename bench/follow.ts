@@ -1,6 +1,6 @@
 /**
- * `bun bench/follow.ts` measures `import --follow` with a real redis-server on loopback: the load of the snapshot, the lag under writes, the
- * cut-over, and the peak memory. Linux only.
+ * `bun bench/follow.ts` measures `import --follow` with a real redis-server on loopback: the load of the
+ * snapshot, the lag under writes, the cut-over, and the peak memory. Linux only.
  */
 import { readFileSync } from "node:fs";
 import { Command } from "commander";

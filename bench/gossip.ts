@@ -1,8 +1,10 @@
 /**
- * `bun run bench:gossip` simulates gossip in clusters of several sizes with the default timings, and reports its
- * traffic and speed. All figures are of virtual time and come from a seed, so they are the same on every machine.
+ * `bun run bench:gossip` simulates gossip in clusters of several sizes with the default timings, and reports
+ * its traffic and speed. All figures are of virtual time and come from a seed, so they are the same on every
+ * machine.
  *
- * `--seconds N`: how long traffic is counted. `--deaths N`: number of crashes per size. `--sizes 10,50`: cluster sizes.
+ * `--seconds N`: how long traffic is counted. `--deaths N`: number of crashes per size. `--sizes 10,50`:
+ * cluster sizes.
  */
 import { Command } from "commander";
 import { shardId, term } from "../protocol/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * `bun run bench:groups` measures one large Raft group under a closed loop of puts, with default flags. For each amount of data
- * it prints one line of JSON per phase:
+ * `bun run bench:groups` measures one large Raft group under a closed loop of puts, with default flags. For
+ * each amount of data it prints one line of JSON per phase:
  *
  * - `fill`: two nodes get the data.
  * - `join`: a third node joins. The phase ends when it is a voter.
@@ -8,7 +8,8 @@
  * - `steady`: only the clients are active.
  * - `split`: the group of shard 0 is halved, so the first round splits all of the data.
  *
- * A pause is the longest latency of a put in one round. The keys are random, so a pause of any shard soon blocks a client.
+ * A pause is the longest latency of a put in one round. The keys are random, so a pause of any shard soon
+ * blocks a client.
  */
 import { join } from "node:path";
 import { Command, InvalidArgumentError } from "commander";

@@ -1,11 +1,11 @@
 /**
- * `bun run bench:idle` measures the cost of idle groups. It starts three nodes as real processes for each number of
- * shards, and prints lines of JSON: the processor use and the resident memory of a node, and the memory per group
- * compared with the smallest number of shards.
+ * `bun run bench:idle` measures the cost of idle groups. It starts three nodes as real processes for each
+ * number of shards, and prints lines of JSON: the processor use and the resident memory of a node, and the
+ * memory per group compared with the smallest number of shards.
  *
- * `--shards A,B,...`: numbers of shards. `--seconds N`: how long processor time is measured, after all groups are
- * quiescent. `--rounds N`: how often, one after the other. `--leaderless`: beside three more nodes with a leaderless
- * keyspace, whose first round begins right after the last write. Linux only.
+ * `--shards A,B,...`: numbers of shards. `--seconds N`: how long processor time is measured, after all groups
+ * are quiescent. `--rounds N`: how often, one after the other. `--leaderless`: beside three more nodes with a
+ * leaderless keyspace, whose first round begins right after the last write. Linux only.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

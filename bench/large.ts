@@ -5,13 +5,17 @@
  * - count: INFO, and the first and a repeated DBSIZE.
  * - load: a bulk load of a third more keys, on one node and on three.
  * - join: two nodes join a loaded node that receives writes.
- * - memory: the CPU time of commands on data in memory, in turns with the baseline. It uses the temporary directory.
- * - fill: only loads the data of `reads` and `count`, for later runs with `--keep`. It does not run by default.
+ * - memory: the CPU time of commands on data in memory, in turns with the baseline. It uses the temporary
+ *   directory.
+ * - fill: only loads the data of `reads` and `count`, for later runs with `--keep`. It does not run by
+ *   default.
  *
- * The subjects are this checkout, another one (`--baseline`), and Kvrocks if it is on the PATH. They run one at a time. Nodes size
- * themselves for 512 MiB. The kernel does not enforce that limit, so each part reports the peak resident memory of the largest node.
+ * The subjects are this checkout, another one (`--baseline`), and Kvrocks if it is on the PATH. They run one
+ * at a time. Nodes size themselves for 512 MiB. The kernel does not enforce that limit, so each part reports
+ * the peak resident memory of the largest node.
  *
- * The exit code is 1 if a measurement failed, and 2 for invalid arguments. It needs redis-benchmark, and Linux with glibc.
+ * The exit code is 1 if a measurement failed, and 2 for invalid arguments. It needs redis-benchmark, and
+ * Linux with glibc.
  */
 import { statSync } from "node:fs";
 import { resolve } from "node:path";

@@ -1,4 +1,6 @@
-/** `bun run load`: `flotilla bench` for comparisons, with a driver for etcd and 16-byte keys without a prefix. */
+/**
+ * `bun run load`: `flotilla bench` for comparisons, with a driver for etcd and 16-byte keys without a prefix.
+ */
 
 import { runBench } from "../src/bin/run-bench.ts";
 import { BENCH, type LoadProgram } from "../src/load/program.ts";

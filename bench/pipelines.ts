@@ -1,8 +1,10 @@
 /**
- * `bun bench/pipelines.ts` compares the CPU time of pipelines of MSET, MGET and DEL on one Raft group and on eight.
+ * `bun bench/pipelines.ts` compares the CPU time of pipelines of MSET, MGET and DEL on one Raft group and on
+ * eight.
  *
- * One node with default flags gets each pipeline on one connection. The CPU time is that of its event loop, and the median of the rounds
- * after a warm-up. Each line of JSON is one command with one number of keys. Needs Linux.
+ * One node with default flags gets each pipeline on one connection. The CPU time is that of its event loop,
+ * and the median of the rounds after a warm-up. Each line of JSON is one command with one number of keys.
+ * Needs Linux.
  */
 import { withCluster } from "../test/support/cluster.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";

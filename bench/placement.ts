@@ -1,7 +1,7 @@
 /**
- * `bun run bench:placement` computes how replicas are placed in clusters that exist only as a list of nodes. It reports
- * how many replicas move for a join, a drain and a crash compared with the ideal, how evenly replicas and leaders are
- * distributed, how long planning takes, and how large the cluster metadata is.
+ * `bun run bench:placement` computes how replicas are placed in clusters that exist only as a list of nodes.
+ * It reports how many replicas move for a join, a drain and a crash compared with the ideal, how evenly
+ * replicas and leaders are distributed, how long planning takes, and how large the cluster metadata is.
  */
 import { Command, InvalidArgumentError } from "commander";
 import { ByteWriter } from "../protocol/cbor.ts";

@@ -1,6 +1,6 @@
 /**
- * Measures what the Raft core costs without disk and network. The group has three voters, and an entry has 1 KiB, like
- * a batch of a few commands. The log is an array that is compacted from time to time.
+ * Measures what the Raft core costs without disk and network. The group has three voters, and an entry has 1
+ * KiB, like a batch of a few commands. The log is an array that is compacted from time to time.
  */
 import { bench, do_not_optimize, group } from "mitata";
 import { indexPlus, type LogIndex, logIndex, type NodeId, nodeId, term } from "../protocol/ids.ts";

@@ -1,8 +1,10 @@
 /**
- * `bun bench/scrape.ts [--shards 1024] [--seconds 30]` measures what one scrape per second costs a node of an idle cluster of three.
+ * `bun bench/scrape.ts [--shards 1024] [--seconds 30]` measures what one scrape per second costs a node of an
+ * idle cluster of three.
  *
- * The CPU time is that of all threads, minus that of periods without scrapes before and after. A second client pings the node
- * throughout some further scrapes: its longest wait is an upper bound for their turns of the event loop. Needs Linux and a quiet machine.
+ * The CPU time is that of all threads, minus that of periods without scrapes before and after. A second
+ * client pings the node throughout some further scrapes: its longest wait is an upper bound for their turns
+ * of the event loop. Needs Linux and a quiet machine.
  */
 
 import { Command } from "commander";

@@ -1,7 +1,8 @@
 /**
- * `bun run bench:security` measures what security costs, with one node and its clients on this machine: puts and gets with TLS beside
- * plain ones, in turns; TLS handshakes; and the check of a user's permissions for a command. `--seconds N`: of each measurement.
- * `--rounds N`: of puts and gets. It prints a line of JSON for each result.
+ * `bun run bench:security` measures what security costs, with one node and its clients on this machine: puts
+ * and gets with TLS beside plain ones, in turns; TLS handshakes; and the check of a user's permissions for a
+ * command. `--seconds N`: of each measurement. `--rounds N`: of puts and gets. It prints a line of JSON for
+ * each result.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -36,7 +37,10 @@ const print = (result: object): void => console.log(JSON.stringify(result));
 
 interface Speed {
   readonly perSecond: number;
-  /** Processor time of the node, in microseconds for each operation. It depends less on what else runs on the machine. */
+  /**
+   * Processor time of the node, in microseconds for each operation. It depends less on what else runs on the
+   * machine.
+   */
   readonly cpuUs: number;
 }
 
@@ -51,7 +55,10 @@ async function load(workload: string, tls: readonly string[]): Promise<Speed> {
   return { perSecond, cpuUs: ((node.cpuSeconds() - cpuBefore) * 1e6) / operations };
 }
 
-/** TLS handshakes, each of a new connection: how many a second, and the processor time that one takes the node. */
+/**
+ * TLS handshakes, each of a new connection: how many a second, and the processor time that one takes the
+ * node.
+ */
 async function handshakes({ port }: NodeProcess, ca: string): Promise<object> {
   const cpuBefore = node.cpuSeconds();
   const end = performance.now() + seconds * 1000;
@@ -75,7 +82,10 @@ async function handshakes({ port }: NodeProcess, ca: string): Promise<object> {
   return { handshakesPerSecond: Math.round(count / seconds), nodeCpuMs: Number(cpuMs.toFixed(2)) };
 }
 
-/** Nanoseconds for a GET of a user with some key patterns, of which the last one matches: as a Redis command, and then as a request. */
+/**
+ * Nanoseconds for a GET of a user with some key patterns, of which the last one matches: as a Redis command,
+ * and then as a request.
+ */
 function permissionChecks(): { readonly command: number; readonly request: number } {
   const user = { ...newUser("app"), commands: ["-@all", "+@read"], keys: ["~a:*", "~b:*", "~shop:*"] };
   const permissions = new Permissions(user, NAMED_COMMANDS);

@@ -5,7 +5,8 @@
  * - the time from the start of a write until a watcher on another connection has its event;
  * - the rate of puts while 10,000 watchers wait for other keys, beside the rate without them.
  *
- * It takes about two minutes. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
+ * It takes about two minutes. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux
+ * only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/load/progress.ts";

@@ -1,9 +1,9 @@
 /**
  * Whole objects as CBOR maps, by the library cbor-x. For rare messages: topology, status, hello.
  *
- * cbor-x accepts input that is dangerous from a stranger: tags that build objects, records, unlimited recursion. So `decodeObject`
- * checks the bytes first. It accepts null, booleans, numbers, text, byte strings, arrays and maps with text keys, all with definite
- * lengths and a bounded depth.
+ * cbor-x accepts input that is dangerous from a stranger: tags that build objects, records, unlimited
+ * recursion. So `decodeObject` checks the bytes first. It accepts null, booleans, numbers, text, byte
+ * strings, arrays and maps with text keys, all with definite lengths and a bounded depth.
  */
 // This entry is plain JavaScript. The main entry loads a native addon, which is no faster here.
 import { Encoder } from "cbor-x/encode";
@@ -19,14 +19,16 @@ const codec = new Encoder({
   tagUint8Array: false,
 });
 
-/** `value` as one CBOR item. It must be plain data without cycles. The result is borrowed until the next call. */
+/**
+ * `value` as one CBOR item. It must be plain data without cycles. The result is borrowed until the next call.
+ */
 export function encodeObject(value: unknown): Uint8Array {
   return codec.encode(value);
 }
 
 /**
- * The value of the single CBOR item in `bytes`. Throws `ProtocolError` (BAD_REQUEST) if it is not plain data. Maps become objects;
- * a key `__proto__` is renamed. The caller must check the fields (`schema.ts`).
+ * The value of the single CBOR item in `bytes`. Throws `ProtocolError` (BAD_REQUEST) if it is not plain data.
+ * Maps become objects; a key `__proto__` is renamed. The caller must check the fields (`schema.ts`).
  */
 export function decodeObject(bytes: Uint8Array): unknown {
   const end = skipItem(bytes, 0, 0);

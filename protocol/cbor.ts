@@ -1,9 +1,10 @@
 /**
- * A writer and a reader for CBOR (RFC 8949), the format of frame bodies. They handle one item at a time, directly in a buffer, and
- * allocate only copies or views of byte strings. `cbor-object.ts` handles whole objects, for rare messages.
+ * A writer and a reader for CBOR (RFC 8949), the format of frame bodies. They handle one item at a time,
+ * directly in a buffer, and allocate only copies or views of byte strings. `cbor-object.ts` handles whole
+ * objects, for rare messages.
  *
- * The writer produces the preferred serialization, except for arrays of indefinite length, so any CBOR library can read it. The
- * reader compares each length with the available bytes before it uses it.
+ * The writer produces the preferred serialization, except for arrays of indefinite length, so any CBOR
+ * library can read it. The reader compares each length with the available bytes before it uses it.
  */
 
 import { assert } from "../src/lib/assert.ts";
@@ -255,9 +256,9 @@ export class ByteWriter {
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Reads CBOR items one by one from `buffer[start, end)`. Every method throws `ProtocolError` (BAD_REQUEST, with the offset from
- * `start`) if the next item has another type or is incomplete. The buffer is borrowed as long as the reader or its results are
- * used.
+ * Reads CBOR items one by one from `buffer[start, end)`. Every method throws `ProtocolError` (BAD_REQUEST,
+ * with the offset from `start`) if the next item has another type or is incomplete. The buffer is borrowed as
+ * long as the reader or its results are used.
  */
 export class CborReader {
   #buffer: Uint8Array;
@@ -298,7 +299,8 @@ export class CborReader {
       return -1;
     }
     const count = this.#head(ARRAY, "an array");
-    // An item has at least one byte. So a caller can't be made to allocate more items than bytes were received.
+    // An item has at least one byte. So a caller can't be made to allocate more items than bytes were
+    // received.
     if (count > this.#end - this.#at) this.#fail(at, `an array of ${count} items in ${this.remaining} bytes`);
     return count;
   }

@@ -1,6 +1,9 @@
 import { DEFAULT_KEYSPACE } from "./ids.ts";
 
-/** The number of Redis databases. Database 0 is the default keyspace; each other one is a colocated keyspace named by its number. */
+/**
+ * The number of Redis databases. Database 0 is the default keyspace; each other one is a colocated keyspace
+ * named by its number.
+ */
 export const DATABASES = 16;
 
 export function isDefaultKeyspace(name: string): boolean {

@@ -3,9 +3,10 @@ import type { NodeId } from "./ids.ts";
 /**
  * All errors of requests. A number is never given a second meaning.
  *
- * `outcome` tells a client what happened to its write. `notDone`: nothing, and nothing will. `unknown`: it may have been applied,
- * or may still be. `retryable`: the same request may succeed later or at another node. A write with an unknown outcome may be sent
- * again only with the same session stamp, so that it happens once.
+ * `outcome` tells a client what happened to its write. `notDone`: nothing, and nothing will. `unknown`: it
+ * may have been applied, or may still be. `retryable`: the same request may succeed later or at another node.
+ * A write with an unknown outcome may be sent again only with the same session stamp, so that it happens
+ * once.
  */
 export const ERRORS = {
   BAD_REQUEST: { code: 1, retryable: false, outcome: "notDone" },
@@ -41,11 +42,17 @@ export const ERRORS = {
   UNAUTHENTICATED: { code: 20, retryable: false, outcome: "notDone" },
   /** The user may not do this. */
   DENIED: { code: 21, retryable: false, outcome: "notDone" },
-  /** This attempt of a write to a leaderless keyspace has reached the node after its limit: see `causal-clock.ts`. */
+  /**
+   * This attempt of a write to a leaderless keyspace has reached the node after its limit: see
+   * `causal-clock.ts`.
+   */
   TOO_LATE: { code: 22, retryable: true, outcome: "notDone" },
   /** The request needs a string, and the key holds a collection. */
   WRONG_TYPE: { code: 23, retryable: false, outcome: "notDone" },
-  /** Other writes changed the keys of a transaction in each of its attempts. Only clients raise this and the next error. */
+  /**
+   * Other writes changed the keys of a transaction in each of its attempts. Only clients raise this and the
+   * next error.
+   */
   CONFLICT: { code: 26, retryable: true, outcome: "notDone" },
   /** The client no longer holds its lock, or cannot be sure that it does. */
   LOCK_LOST: { code: 27, retryable: false, outcome: "notDone" },
@@ -54,8 +61,9 @@ export const ERRORS = {
   /** The changes after a position are no longer kept, or the position belongs to another history. */
   COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
   /**
-   * A transaction across groups cannot proceed, and the request waits for it. Unlike with UNAVAILABLE, the node that has forwarded the
-   * request neither retries it nor doubts the leader. Clients get UNAVAILABLE instead: see `errorForClients`.
+   * A transaction across groups cannot proceed, and the request waits for it. Unlike with UNAVAILABLE, the
+   * node that has forwarded the request neither retries it nor doubts the leader. Clients get UNAVAILABLE
+   * instead: see `errorForClients`.
    */
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   /** The write could add data to a keyspace that is at its size limit. */
@@ -83,13 +91,19 @@ export function errorResponse(error: ErrorName, message: string, leader?: Leader
 
 const BLOCKED_PREFIX = "blocked: ";
 
-/** Released clients would take the code BLOCKED for an unknown outcome. So it becomes UNAVAILABLE, and the message marks it. */
+/**
+ * Released clients would take the code BLOCKED for an unknown outcome. So it becomes UNAVAILABLE, and the
+ * message marks it.
+ */
 export function errorForClients(response: ErrorResponse): ErrorResponse {
   if (response.error !== "BLOCKED") return response;
   return errorResponse("UNAVAILABLE", BLOCKED_PREFIX + response.message);
 }
 
-/** Whether the message of an UNAVAILABLE says that only this request cannot proceed. The node and the leader are then available. */
+/**
+ * Whether the message of an UNAVAILABLE says that only this request cannot proceed. The node and the leader
+ * are then available.
+ */
 export function isBlockedMessage(message: string): boolean {
   return message.startsWith(BLOCKED_PREFIX);
 }

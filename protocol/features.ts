@@ -1,9 +1,10 @@
 /**
  * Feature levels: what all nodes of a cluster understand.
  *
- * While a cluster is upgraded node by node, old and new versions work together. A log command, a message between nodes or a file
- * format that is new must wait until no old version can meet it. So each such feature belongs to a level, and the cluster has a level
- * in the facts of its system group, which rises when every member supports the next one. It never falls.
+ * While a cluster is upgraded node by node, old and new versions work together. A log command, a message
+ * between nodes or a file format that is new must wait until no old version can meet it. So each such feature
+ * belongs to a level, and the cluster has a level in the facts of its system group, which rises when every
+ * member supports the next one. It never falls.
  *
  * `docs/internals/adding-a-feature.md` says how to add a feature.
  */
@@ -21,13 +22,22 @@ export const LEVELS = [
     features: [
       /** The system group knows which version each member runs, and joining nodes say theirs. */
       "programs",
-      /** Keyspaces of the mode `quorum`: their settings in the system group, and frames between their replicas. */
+      /**
+       * Keyspaces of the mode `quorum`: their settings in the system group, and frames between their
+       * replicas.
+       */
       "leaderless",
-      /** A long message between nodes travels in parts. The hello of the receiver decides, not the cluster's level. */
+      /**
+       * A long message between nodes travels in parts. The hello of the receiver decides, not the cluster's
+       * level.
+       */
       "messageParts",
       /** Raft messages say how old the leader's commit index is. The hello of the receiver decides, too. */
       "commitAges",
-      /** Nodes pass messages between their Redis clients. The hello of the receiver decides, too: older nodes have no subscribers. */
+      /**
+       * Nodes pass messages between their Redis clients. The hello of the receiver decides, too: older nodes
+       * have no subscribers.
+       */
       "redisClients",
       /** Keyspaces whose keys all lie in one shard. */
       "colocated",
@@ -47,7 +57,10 @@ export const LEVELS = [
       "requirements",
       /** A frame between leaderless replicas that exceeds the frame limit is sent in parts. */
       "replicaFrameParts",
-      /** The leader executes every write and logs its effects. Keys have revisions, and sessions keep replies of any length. */
+      /**
+       * The leader executes every write and logs its effects. Keys have revisions, and sessions keep replies
+       * of any length.
+       */
       "effects",
       /** A Raft group may serve several shards, and may split. */
       "groups",
@@ -69,13 +82,21 @@ export const LEVELS = [
     level: 4,
     since: "0.4.0",
     features: [
-      /** A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the single-step form. */
+      /**
+       * A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the
+       * single-step form.
+       */
       "boundedQueries",
       /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
       "redis74",
-      /** The system group stores a number of replicas that may differ from the one at the cluster's creation. */
+      /**
+       * The system group stores a number of replicas that may differ from the one at the cluster's creation.
+       */
       "replicaCount",
-      /** A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of those groups. */
+      /**
+       * A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of
+       * those groups.
+       */
       "coordinator",
       /** Fields of hashes may have deadlines. */
       "fieldExpiry",
@@ -89,7 +110,10 @@ export const LEVELS = [
     features: [
       /** The coordinator locks a key without fetching its value. */
       "keyHeads",
-      /** The coordinator reports a step that exceeds one of its limits as the error of a request, and the sender sends the rest again. */
+      /**
+       * The coordinator reports a step that exceeds one of its limits as the error of a request, and the
+       * sender sends the rest again.
+       */
       "stepRefusals",
       /** While a disk is full, the coordinator reads keys without locks. */
       "unlockedReads",
@@ -119,7 +143,10 @@ const LEVEL_OF = new Map<FeatureName, FeatureLevel>(
 
 export type FeatureName = (typeof LEVELS)[number]["features"][number];
 
-/** Tells whether the cluster may use a feature. Ask before you propose, send or write something new; never while applying an entry. */
+/**
+ * Tells whether the cluster may use a feature. Ask before you propose, send or write something new; never
+ * while applying an entry.
+ */
 export interface Features {
   isActive(name: FeatureName): boolean;
 }
@@ -162,7 +189,10 @@ export class NewerVersionError extends FatalError {
   override readonly name = "NewerVersionError";
 }
 
-/** Throws `NewerVersionError` if `program`, which runs on this node, does not support the level that `subject` needs. */
+/**
+ * Throws `NewerVersionError` if `program`, which runs on this node, does not support the level that `subject`
+ * needs.
+ */
 export function expectSupport(program: Program, subject: string, needed: FeatureLevel): void {
   if (needed.level <= program.featureLevel) return;
   throw new NewerVersionError(

@@ -3,8 +3,9 @@
  *
  * | u32 length | u8 type | u8 flags | u32 request id | body | u32 checksum |
  *
- * Numbers are big-endian. `length` counts everything after itself. The checksum is CRC-32 (IEEE 802.3, as in zlib) of
- * everything from the type to the body. It finds damage that TCP's checksum misses, for example by broken memory in a router.
+ * Numbers are big-endian. `length` counts everything after itself. The checksum is CRC-32 (IEEE 802.3, as in
+ * zlib) of everything from the type to the body. It finds damage that TCP's checksum misses, for example by
+ * broken memory in a router.
  */
 import { crc32 } from "../src/lib/crc32.ts";
 import type { ByteWriter } from "./cbor.ts";
@@ -20,9 +21,15 @@ export interface Frame {
   readonly body: Uint8Array;
 }
 
-/** Set on a request that a node forwards for a client. The receiver answers or redirects it, and never forwards it again. */
+/**
+ * Set on a request that a node forwards for a client. The receiver answers or redirects it, and never
+ * forwards it again.
+ */
 export const FLAG_FORWARDED = 1;
-/** Also set on a forwarded request if its sender reaches no leader: the receiver passes it on once, if it knows one. */
+/**
+ * Also set on a forwarded request if its sender reaches no leader: the receiver passes it on once, if it
+ * knows one.
+ */
 export const FLAG_RELAY = 2;
 
 /** Set on a forwarded request that has a caller: the user and whether it is a command follow the body. */
@@ -40,8 +47,8 @@ const CHECKSUM_BYTES = 4;
 export const FRAME_LENGTH_MIN = HEADER_BYTES + CHECKSUM_BYTES;
 const NOTHING = new Uint8Array(0);
 /**
- * The buffer for a frame that arrives in several chunks has at least this size, and at most this many times the bytes that have
- * arrived. Each new buffer costs more than the copying.
+ * The buffer for a frame that arrives in several chunks has at least this size, and at most this many times
+ * the bytes that have arrived. Each new buffer costs more than the copying.
  */
 const ASSEMBLY_BYTES = 64 * 1024;
 const ASSEMBLY_TIMES_MAX = 20;
@@ -64,8 +71,9 @@ export function endFrame(writer: ByteWriter, mark: number): void {
 }
 
 /**
- * Splits a byte stream into frames. A frame within one chunk is not copied. A frame that spans chunks is copied to a buffer that
- * grows with the received bytes, not with the announced length, so that a wrong length can't allocate much memory.
+ * Splits a byte stream into frames. A frame within one chunk is not copied. A frame that spans chunks is
+ * copied to a buffer that grows with the received bytes, not with the announced length, so that a wrong
+ * length can't allocate much memory.
  */
 export class FrameReader {
   readonly #bytesMax: number;
@@ -103,9 +111,9 @@ export class FrameReader {
   }
 
   /**
-   * The next frame, or `undefined` if it is not complete. Throws `ProtocolError`: TOO_LARGE if the length exceeds the limit,
-   * BAD_FRAME if the length is too small or the checksum is wrong. The reader can't be used after that, since it does not know
-   * where the next frame begins.
+   * The next frame, or `undefined` if it is not complete. Throws `ProtocolError`: TOO_LARGE if the length
+   * exceeds the limit, BAD_FRAME if the length is too small or the checksum is wrong. The reader can't be
+   * used after that, since it does not know where the next frame begins.
    */
   next(): Frame | undefined {
     while (this.#at < this.#chunk.length || this.#nextChunk()) {

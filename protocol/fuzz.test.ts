@@ -1,7 +1,7 @@
 /**
- * Fuzz tests of all parsers, with random bytes, damaged messages and messages in pieces. A parser must return a value or throw
- * `ProtocolError`, and must not hold much more memory than it received. `FUZZ_RUNS` sets the number of inputs for each parser
- * (default 20,000); `SEED` repeats a run.
+ * Fuzz tests of all parsers, with random bytes, damaged messages and messages in pieces. A parser must return
+ * a value or throw `ProtocolError`, and must not hold much more memory than it received. `FUZZ_RUNS` sets the
+ * number of inputs for each parser (default 20,000); `SEED` repeats a run.
  */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
@@ -105,7 +105,10 @@ const TELLING = [
   0xbb, 0xc1, 0xd9, 0xf4, 0xf6, 0xf7, 0xfb, 0xff, 0x0a, 0x0d, 0x20, 0x22, 0x24, 0x27, 0x2a, 0x2d, 0x30, 0x5c,
 ]);
 
-/** `bytes` with one to four changes: a flipped bit, another byte, a missing end, a repeated or a missing piece. */
+/**
+ * `bytes` with one to four changes: a flipped bit, another byte, a missing end, a repeated or a missing
+ * piece.
+ */
 function damaged(random: Random, bytes: Uint8Array): Uint8Array {
   // `slice` of a Buffer does not copy.
   let result = new Uint8Array(bytes);
@@ -123,7 +126,10 @@ function damaged(random: Random, bytes: Uint8Array): Uint8Array {
   return result;
 }
 
-/** Calls `parse` with `RUNS` inputs. Any error but a `ProtocolError` fails the test, with the input in the message. */
+/**
+ * Calls `parse` with `RUNS` inputs. Any error but a `ProtocolError` fails the test, with the input in the
+ * message.
+ */
 function fuzz(seeds: readonly Uint8Array[], parse: (input: Uint8Array, random: Random) => void): void {
   const random = seededRandom(SEED);
   let refused = 0;

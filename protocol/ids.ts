@@ -1,4 +1,6 @@
-/** Branded ids, terms and log indexes, so that the type checker finds mix-ups. Only this file casts to them. */
+/**
+ * Branded ids, terms and log indexes, so that the type checker finds mix-ups. Only this file casts to them.
+ */
 declare const brand: unique symbol;
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 
@@ -8,7 +10,10 @@ export type NodeId = Brand<string, "NodeId">;
 export type GroupId = Brand<number, "GroupId">;
 /** From 0 to the cluster's number of shards, excluded. */
 export type ShardId = Brand<number, "ShardId">;
-/** Keyspaces are numbered from 1, and no number is used again. The keyspace `default` has no id: `undefined` stands for it. */
+/**
+ * Keyspaces are numbered from 1, and no number is used again. The keyspace `default` has no id: `undefined`
+ * stands for it.
+ */
 export type KeyspaceId = Brand<number, "KeyspaceId">;
 /** A Raft term (Raft §5.1). It starts at 0, in which there is no leader. */
 export type Term = Brand<number, "Term">;

@@ -4,7 +4,10 @@
 export const KEY_BYTES_MAX = 65_535;
 /** Longest value. */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024;
-/** Longest list of commands of a call or a query, and the most bytes that a call or a transaction may change and answer. */
+/**
+ * Longest list of commands of a call or a query, and the most bytes that a call or a transaction may change
+ * and answer.
+ */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
 /** Longest frame from a client, as its length field counts it. A batch has to fit into one frame. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;
@@ -21,15 +24,15 @@ export const SCAN_ENTRIES_MAX = 10_000;
 export const SCAN_BYTES_MAX = 4 * 1024 * 1024;
 /** Longest lease of a snapshot. */
 export const SNAPSHOT_LEASE_MS_MAX = 600_000;
-/** Most keys in one batch. */
+/** The maximum number of keys in one batch. */
 export const BATCH_KEYS_MAX = 10_000;
-/** Most comparisons of a transaction, and most operations in each of its two lists. */
+/** The maximum number of comparisons of a transaction, and of operations in each of its two lists. */
 export const TRANSACTION_ITEMS_MAX = 1024;
-/** Most revisions that a comparison may list. */
+/** The maximum number of revisions that a comparison may list. */
 export const REVISIONS_MAX = 64;
-/** Most keys and prefixes in one request for changes. */
+/** The maximum number of keys and prefixes in one request for changes. */
 export const WATCH_FILTERS_MAX = 128;
-/** Most keyspaces at one time, and the highest keyspace id. */
+/** The maximum number of keyspaces at one time, and the highest keyspace id. */
 export const KEYSPACES_MAX = 1024;
 export const KEYSPACE_ID_MAX = 2 ** 32 - 1;
 /** Redis protocol: most arguments of a command, and the longest inline command. */
@@ -37,7 +40,7 @@ export const RESP_ARGUMENTS_MAX = 1024 * 1024;
 export const RESP_INLINE_BYTES_MAX = 64 * 1024;
 /** Number of slots, as in Redis Cluster. */
 export const SLOTS = 16_384;
-/** Most shards of a cluster. */
+/** The maximum number of shards of a cluster. */
 export const SHARDS_MAX = 1024;
-/** Most voters of a shard, and most learners. */
+/** The maximum number of voters of a shard, and of learners. */
 export const REPLICAS_MAX = 16;

@@ -140,8 +140,9 @@ export type ClientRequest = WriteRequest | ReadRequest | Changes | AdminRequest;
 export type ClientResponse =
   | { readonly kind: "pong" }
   /**
-   * To get, and to writes that answer with the old value. `ageMs`: how long ago the replica was known to be current; 0 for
-   * linearizable reads. `revision`: only to getWithRevision; 0 if the key is missing or has no revision yet.
+   * To get, and to writes that answer with the old value. `ageMs`: how long ago the replica was known to be
+   * current; 0 for linearizable reads. `revision`: only to getWithRevision; 0 if the key is missing or has no
+   * revision yet.
    */
   | {
       readonly kind: "value";
@@ -149,13 +150,25 @@ export type ClientResponse =
       readonly ageMs: number;
       readonly revision?: number;
     }
-  /** To puts and comparisons: written? To expire: changed? To delete and exists: did the key exist? To batch: true. */
+  /**
+   * To puts and comparisons: written? To expire: changed? To delete and exists: did the key exist? To batch:
+   * true.
+   */
   | { readonly kind: "boolean"; readonly value: boolean }
-  /** To get in a keyspace that keeps concurrent values: all of them, and the context for the next write of the key. */
+  /**
+   * To get in a keyspace that keeps concurrent values: all of them, and the context for the next write of the
+   * key.
+   */
   | { readonly kind: "siblings"; readonly values: readonly Uint8Array[]; readonly context: Uint8Array }
-  /** To increment: the new value. To openSession: the session. To ttl: a time. To createKeyspace and dropKeyspace: the id. */
+  /**
+   * To increment: the new value. To openSession: the session. To ttl: a time. To createKeyspace and
+   * dropKeyspace: the id.
+   */
   | { readonly kind: "integer"; readonly value: bigint }
-  /** To scan. `more`: a limit was reached, and the scan continues after the last key. With `keysOnly` all values are empty. */
+  /**
+   * To scan. `more`: a limit was reached, and the scan continues after the last key. With `keysOnly` all
+   * values are empty.
+   */
   | { readonly kind: "entries"; readonly entries: readonly KeyValue[]; readonly more: boolean }
   /** To topology; to subscribers again after each change. */
   | { readonly kind: "topology"; readonly topology: Topology }

@@ -1,8 +1,10 @@
 /**
- * The first bytes of a binary connection. No Redis command begins with the first byte, 0xF1, so both protocols share one port.
+ * The first bytes of a binary connection. No Redis command begins with the first byte, 0xF1, so both
+ * protocols share one port.
  *
- * The caller sends its role and the versions that it supports. The node answers with the chosen version, or with an error and a
- * message, and then closes the connection. The caller sends nothing else before that answer.
+ * The caller sends its role and the versions that it supports. The node answers with the chosen version, or
+ * with an error and a message, and then closes the connection. The caller sends nothing else before that
+ * answer.
  */
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { ERRORS, type ErrorName, errorName } from "./errors.ts";

@@ -1,4 +1,7 @@
-/** `flotilla/protocol`: everything that a client of the binary protocol needs, without I/O. `README.md` explains the protocol. */
+/**
+ * `flotilla/protocol`: everything that a client of the binary protocol needs, without I/O. `README.md`
+ * explains the protocol.
+ */
 export { ByteWriter, CborReader } from "./cbor.ts";
 export { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 export { REQUEST_TYPES } from "./client/request-kinds.ts";

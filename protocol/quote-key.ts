@@ -4,8 +4,8 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const escaped = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
 
 /**
- * The beginning of a key, quoted for a message: text where the key is UTF-8, otherwise byte by byte. Control characters are
- * escaped.
+ * The beginning of a key, quoted for a message: text where the key is UTF-8, otherwise byte by byte. Control
+ * characters are escaped.
  */
 export function quoteKey(key: Uint8Array): string {
   // A key whose buffer was transferred is empty, and its `subarray` throws.

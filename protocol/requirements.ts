@@ -6,8 +6,8 @@ export const REQUIREMENTS = ["auth", "tls"] as const;
 export type Requirement = (typeof REQUIREMENTS)[number];
 
 /**
- * `off` becomes `required` once all members enforce the requirement. An administrator changes that to `lifted`, which suspends automatic
- * recording, and becomes `off` once a member has stopped enforcing it.
+ * `off` becomes `required` once all members enforce the requirement. An administrator changes that to
+ * `lifted`, which suspends automatic recording, and becomes `off` once a member has stopped enforcing it.
  */
 export type RequirementState = "off" | "required" | "lifted";
 export type ClusterRequirements = Readonly<Record<Requirement, RequirementState>>;
@@ -24,7 +24,9 @@ export function requiredIn(requirements: ClusterRequirements): readonly Requirem
   return REQUIREMENTS.filter((name) => requirements[name] === "required");
 }
 
-/** The field for stored data, which omits the default so that its format stays that of earlier feature levels. */
+/**
+ * The field for stored data, which omits the default so that its format stays that of earlier feature levels.
+ */
 export function storedRequirements(requirements: ClusterRequirements): {
   readonly requirements?: ClusterRequirements;
 } {

@@ -1,6 +1,6 @@
 /**
- * Schemas check received plain data field by field, and return it with its type. The error names the path of the wrong field. The
- * result omits fields that the schema does not know, so that a newer node may send more.
+ * Schemas check received plain data field by field, and return it with its type. The error names the path of
+ * the wrong field. The result omits fields that the schema does not know, so that a newer node may send more.
  *
  * A message that is a CBOR map lists its fields once, and its type follows from them:
  *

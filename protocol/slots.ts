@@ -1,4 +1,7 @@
-/** The slot and the shard of a key. The slots are those of Redis Cluster, so that its clients can find the right node. */
+/**
+ * The slot and the shard of a key. The slots are those of Redis Cluster, so that its clients can find the
+ * right node.
+ */
 import { type KeyspaceId, type ShardId, shardId } from "./ids.ts";
 import { SLOTS } from "./limits.ts";
 
@@ -13,8 +16,9 @@ const CRC16 = new Uint16Array(256).map((_, byte) => {
 });
 
 /**
- * The slot of a key, 0 to 16383: CRC16 of the key modulo 16384. If there is a hash tag, only that is hashed, so keys with the same
- * tag share a slot. The tag is the text between the first `{` and the next `}`, if it is not empty.
+ * The slot of a key, 0 to 16383: CRC16 of the key modulo 16384. If there is a hash tag, only that is hashed,
+ * so keys with the same tag share a slot. The tag is the text between the first `{` and the next `}`, if it
+ * is not empty.
  */
 export function slotOf(key: Uint8Array): number {
   // Usual keys are short and have no tag: this loop takes a quarter of the time of a call of `indexOf`.
@@ -35,7 +39,10 @@ export function slotOfKeyspace(keyspace: KeyspaceId): number {
   return slotOf(Uint8Array.from(String(keyspace), (digit) => digit.charCodeAt(0)));
 }
 
-/** The shard that holds `slot` in a cluster of `shards` shards: shard s holds slots [s·16384/n, (s+1)·16384/n). */
+/**
+ * The shard that holds `slot` in a cluster of `shards` shards: shard s holds slots [s·16384/n,
+ * (s+1)·16384/n).
+ */
 export function shardOfSlot(slot: number, shards: number): ShardId {
   return shardId(Math.floor((slot * shards) / SLOTS));
 }

@@ -1,6 +1,6 @@
 /**
- * `bytes` as a plain `Uint8Array`. Sockets deliver Buffers, and `Buffer.slice` does not copy: code that slices a key to keep it
- * would keep the whole buffer in memory.
+ * `bytes` as a plain `Uint8Array`. Sockets deliver Buffers, and `Buffer.slice` does not copy: code that
+ * slices a key to keep it would keep the whole buffer in memory.
  */
 export function asUint8Array(bytes: Uint8Array): Uint8Array {
   return bytes.constructor === Uint8Array
@@ -8,9 +8,15 @@ export function asUint8Array(bytes: Uint8Array): Uint8Array {
     : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Shorter parts are copied: that is cheaper than a view, and a small key does not keep a large buffer in memory. */
+/**
+ * Shorter parts are copied: that is cheaper than a view, and a small key does not keep a large buffer in
+ * memory.
+ */
 const COPIED_BYTES_MAX = 256;
-/** Up to this length a loop copies faster than a call of `slice`. With that, a pipelined GET takes 12 % less time. */
+/**
+ * Up to this length a loop copies faster than a call of `slice`. With that, a pipelined GET takes 12 % less
+ * time.
+ */
 const LOOPED_BYTES_MAX = 48;
 
 /** `buffer[from, to)`, as a copy or as a view. */

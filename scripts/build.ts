@@ -1,4 +1,7 @@
-/** `bun run build`: makes one executable with all commands, for this machine's system or for `--target bun-linux-arm64` and the like. */
+/**
+ * `bun run build`: makes one executable with all commands, for this machine's system or for `--target
+ * bun-linux-arm64` and the like.
+ */
 import { parseArgs } from "node:util";
 import { compile } from "./bundle.ts";
 

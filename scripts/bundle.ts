@@ -19,7 +19,9 @@ export async function bundled(
   return outputs[0]!.text();
 }
 
-/** Compiles the entry file `entry` to an executable, for this machine's system unless `target` names another. */
+/**
+ * Compiles the entry file `entry` to an executable, for this machine's system unless `target` names another.
+ */
 export async function compile(entry: string, outfile: string, target?: string): Promise<void> {
   await Bun.build({
     entrypoints: [join(ROOT, entry)],

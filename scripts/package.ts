@@ -1,6 +1,6 @@
 /**
- * Builds what the package installs: `bun scripts/package.ts [directory]`, by default into `dist/`. `--no-types` leaves out the declarations,
- * which take the most time.
+ * Builds what the package installs: `bun scripts/package.ts [directory]`, by default into `dist/`.
+ * `--no-types` leaves out the declarations, which take the most time.
  *
  * | file | what it is |
  * | --- | --- |
@@ -113,8 +113,8 @@ function writeDeclarations(): void {
 }
 
 /**
- * Makes a file of declarations and those that it imports fit projects of any kind: they name the files that are there, and the libraries with
- * the types that they use.
+ * Makes a file of declarations and those that it imports fit projects of any kind: they name the files that
+ * are there, and the libraries with the types that they use.
  */
 function adapt(file: string, done: Set<string>): void {
   if (done.has(file)) return;

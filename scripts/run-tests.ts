@@ -1,11 +1,13 @@
 /**
- * Runs the quick tests; with `--slow`, those in `*.slow.test.ts`; with `--all`, both. The last line is the number of passed and failed
- * tests. Other arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft` runs a part.
+ * Runs the quick tests; with `--slow`, those in `*.slow.test.ts`; with `--all`, both. The last line is the
+ * number of passed and failed tests. Other arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft`
+ * runs a part.
  *
- * The tests generate their inputs from one seed, which is printed. `SEED=<seed>` in the environment repeats those inputs, but not the
- * timing of real processes.
+ * The tests generate their inputs from one seed, which is printed. `SEED=<seed>` in the environment repeats
+ * those inputs, but not the timing of real processes.
  *
- * Skipped tests are listed with the prerequisites that the machine lacks. With `FLOTILLA_TEST_NO_SKIPS=1`, either fails the run.
+ * Skipped tests are listed with the prerequisites that the machine lacks. With `FLOTILLA_TEST_NO_SKIPS=1`,
+ * either fails the run.
  */
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +16,9 @@ import { missingPrerequisites } from "../test/support/prerequisites.ts";
 import { PROGRAMS } from "../test/support/programs.ts";
 import { compile } from "./bundle.ts";
 
-/** The default timeout of a test. Bun's own is 5 s, which is too short for real processes on a busy machine. */
+/**
+ * The default timeout of a test. Bun's own is 5 s, which is too short for real processes on a busy machine.
+ */
 const TEST_MS_MAX = 20_000;
 /** The same for tests that run with low priority. */
 const LOW_PRIORITY_MS_MAX = 600_000;
@@ -22,8 +26,8 @@ const FAILURE_LENGTH_MAX = 2000;
 const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
 
 /**
- * Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. The
- * three processes should take about equally long.
+ * Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests
+ * wait for real clusters. The three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
   /^\.\/(protocol|src\/(cluster|data|gossip|leaderless|lib|node|placement|raft|redis|replica|routing)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
@@ -58,7 +62,10 @@ interface Part {
 
 const ROOT = join(import.meta.dir, "..");
 const seed = process.env.SEED ?? String(crypto.getRandomValues(new Uint32Array(1))[0]! >>> 1);
-/** Messages name commands as the user would type them. Expect the same ones after `npm test` as after `bun run test`. */
+/**
+ * Messages name commands as the user would type them. Expect the same ones after `npm test` as after `bun run
+ * test`.
+ */
 const ENVIRONMENT = { ...process.env, SEED: seed, npm_config_user_agent: `bun/${Bun.version}` };
 console.log(`seed ${seed} (SEED=${seed} repeats it)`);
 
@@ -138,7 +145,9 @@ async function runPart(selection: readonly string[], priority: "normal" | "low" 
   };
 }
 
-/** The totals of Bun's JUnit report, or `undefined` without one. Skipped tests have neither passed nor failed. */
+/**
+ * The totals of Bun's JUnit report, or `undefined` without one. Skipped tests have neither passed nor failed.
+ */
 function readCounts(path: string): Counts | undefined {
   let xml: string;
   try {

@@ -1,6 +1,6 @@
 /**
- * `bun run soak` does random work on a store for a long time and compares every result with a model. It prints the seed
- * and its progress, and stops with an error at the first wrong result.
+ * `bun run soak` does random work on a store for a long time and compares every result with a model. It
+ * prints the seed and its progress, and stops with an error at the first wrong result.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,7 @@
 /**
- * The program that `bun run bench:client` runs on Node or Bun: clients take turns with the same requests to one node. Prints the processor time of
- * this process per request, in microseconds, as JSON: an array for each client and command, with a number for each round.
+ * The program that `bun run bench:client` runs on Node or Bun: clients take turns with the same requests to
+ * one node. Prints the processor time of this process per request, in microseconds, as JSON: an array for
+ * each client and command, with a number for each round.
  */
 import { connect } from "flotilla";
 import { Redis } from "ioredis";

@@ -56,7 +56,9 @@ export async function longestDelayMs(node: BenchNode, until: Promise<unknown>): 
   return longestMs;
 }
 
-/** Resolves to the bytes of the reply. Parsing it would delay the other client, which runs in this process. */
+/**
+ * Resolves to the bytes of the reply. Parsing it would delay the other client, which runs in this process.
+ */
 function discardReply(port: number, command: Words, items: number): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   let [head, tail, bytes] = ["", "", 0];

@@ -1,4 +1,7 @@
-/** Hashes whose fields expire: the cost of commands on a large one, and how long other clients wait while its fields are removed. */
+/**
+ * Hashes whose fields expire: the cost of commands on a large one, and how long other clients wait while its
+ * fields are removed.
+ */
 import { hashOf } from "../../src/data/hashed-keys.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { type BenchNode, formatNumber, memberAt, type Part, startNode, tableOf } from "./bench-node.ts";

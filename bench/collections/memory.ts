@@ -1,6 +1,7 @@
 /**
- * A node with much more data than memory. The node and its JavaScript heap size themselves as they do in a control group of 512 MiB. The
- * kernel does not enforce that limit, because a control group needs privileges, so the peak shows whether the node would fit.
+ * A node with much more data than memory. The node and its JavaScript heap size themselves as they do in a
+ * control group of 512 MiB. The kernel does not enforce that limit, because a control group needs privileges,
+ * so the peak shows whether the node would fit.
  */
 import { readFileSync } from "node:fs";
 import { seededRandom } from "../../src/lib/prng.ts";
@@ -62,7 +63,8 @@ export const measureMemory: Part = async (share, tell) => {
       if (attempt > 0) await node.send(["DEL", `c:${n}`]);
       await fill(node, typeOf(n), `c:${n}`, ELEMENTS, (index) => payloadAt(n * ELEMENTS + index));
     } catch (error) {
-      // The node refuses writes while its compactions lag. A repeated XADD may then come after a later one, and fail.
+      // The node refuses writes while its compactions lag. A repeated XADD may then come after a later one,
+      // and fail.
       if (!/ID specified in XADD/.test((error as Error).message) || attempt === RETRIES_MAX) throw error;
       await Bun.sleep(RETRY_MS);
       await writeCollection(n, attempt + 1);

@@ -1,4 +1,7 @@
-/** Random writes to collections that are ten times as large as the node's cache, and the restart after `kill -9` under that load. */
+/**
+ * Random writes to collections that are ten times as large as the node's cache, and the restart after `kill
+ * -9` under that load.
+ */
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../../test/support/eventually.ts";
@@ -64,7 +67,8 @@ export const measureUncached: Part = async (share, tell, checkout) => {
   for (let round = 0; round < ROUNDS; round++) {
     tell("restarts");
     for (const [side, node] of inTurns(round)) {
-      // The length of the replay depends on the time since the last flush, so each round has a different duration.
+      // The length of the replay depends on the time since the last flush, so each round has a different
+      // duration.
       const duration = seconds * (1 + round / 3);
       const killed = Bun.sleep(duration * 1000).then(() => node.process.kill());
       await load(node, mixed, 2 * duration).catch(() => killed);

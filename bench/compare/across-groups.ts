@@ -1,4 +1,7 @@
-/** Three nodes with eight Raft groups, beside the same nodes with one group, beside etcd, and beside the baseline with eight groups. */
+/**
+ * Three nodes with eight Raft groups, beside the same nodes with one group, beside etcd, and beside the
+ * baseline with eight groups.
+ */
 import { RedisClient } from "bun";
 import { connect } from "../../src/client/client.ts";
 import { equalBytes, utf8 } from "../../src/lib/bytes.ts";
@@ -77,7 +80,10 @@ export async function compareAcrossGroups(effort: Effort): Promise<Comparison[]>
   ];
 }
 
-/** Kills the coordinator under load, and times the first MSET across all groups and the first SET in each group. */
+/**
+ * Kills the coordinator under load, and times the first MSET across all groups and the first SET in each
+ * group.
+ */
 export async function compareCoordinatorFailovers(kills: number, effort: Effort): Promise<FailoverResult[]> {
   const what = `${GROUPS} groups: MSET after kill -9 of the coordinator`;
   if (!effort.rows.test(what)) return [];

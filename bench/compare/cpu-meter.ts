@@ -1,7 +1,10 @@
 import type { Sample } from "./report.ts";
 import type { Servers } from "./servers.ts";
 
-/** Returns a function that divides the CPU time used since this call by a number of operations. The clients run in this process. */
+/**
+ * Returns a function that divides the CPU time used since this call by a number of operations. The clients
+ * run in this process.
+ */
 export function startCpuMeter({ processes }: Servers): (operations: number) => Omit<Sample, "opsPerSecond"> {
   const before = processes.map((server) => server.cpuSeconds());
   const clientBefore = process.cpuUsage();

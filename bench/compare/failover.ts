@@ -1,6 +1,6 @@
 /**
- * The time from `kill -9` of the leader until every key is writable. Both clusters have default timeouts, and are under write load
- * until the kill. Only writes that start after the signal count.
+ * The time from `kill -9` of the leader until every key is writable. Both clusters have default timeouts, and
+ * are under write load until the kill. Only writes that start after the signal count.
  */
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { connect } from "../../src/client/client.ts";
@@ -79,8 +79,8 @@ async function probeFlotilla({ processes }: FlotillaServers): Promise<Probe> {
 }
 
 /**
- * A put that an etcd follower has forwarded to the dead leader waits seconds for its timeout. So the probe keeps sending new puts
- * to both survivors, and the first success counts.
+ * A put that an etcd follower has forwarded to the dead leader waits seconds for its timeout. So the probe
+ * keeps sending new puts to both survivors, and the first success counts.
  */
 async function probeEtcd({ ports, processes }: Servers): Promise<Probe> {
   const leaderPort = await eventually("etcd has a leader", FAILOVER_MS_MAX, async () => {

@@ -1,4 +1,7 @@
-/** A closed loop of HTTP/1.1 clients. Requests are encoded beforehand, so that the load generator takes little CPU time. */
+/**
+ * A closed loop of HTTP/1.1 clients. Requests are encoded beforehand, so that the load generator takes little
+ * CPU time.
+ */
 import type { Sample } from "./report.ts";
 
 export interface HttpLoad {

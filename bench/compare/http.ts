@@ -1,4 +1,7 @@
-/** The HTTP API beside etcd's HTTP gateway: three nodes each, connections spread over all nodes, linearizable reads. */
+/**
+ * The HTTP API beside etcd's HTTP gateway: three nodes each, connections spread over all nodes, linearizable
+ * reads.
+ */
 import { KEY_NAMES, preloadKeys } from "./cluster-load.ts";
 import { encodeHttp, loadHttp } from "./http-load.ts";
 import type { Comparison, Sample } from "./report.ts";

@@ -3,7 +3,10 @@ import { RedisClient } from "bun";
 const VALUE = "x".repeat(100);
 const KEY = "collection";
 
-/** The loads that need a collection. It is replaced before each run, so that every run starts from the same state. */
+/**
+ * The loads that need a collection. It is replaced before each run, so that every run starts from the same
+ * state.
+ */
 const ON_COLLECTIONS = {
   LPUSH: ["lpush", KEY, VALUE],
   LPOP: ["lpop", KEY],
@@ -20,7 +23,10 @@ const COMMANDS: Partial<Record<RedisLoad["command"], readonly string[]>> = {
   ...ON_COLLECTIONS,
 };
 
-/** A load in the text protocol, by the program that comes with Redis. `rate limit`: a script that counts requests. */
+/**
+ * A load in the text protocol, by the program that comes with Redis. `rate limit`: a script that counts
+ * requests.
+ */
 export interface RedisLoad {
   readonly command: "GET" | "SET" | "SET EX" | "rate limit" | keyof typeof ON_COLLECTIONS;
   readonly clients: number;

@@ -9,7 +9,10 @@ export type Words = readonly [name: string, ...args: string[]];
 export const REDIS_CLIENTS = 50;
 const RETRY_MS = 10;
 
-/** Repeats a command for as long as the node refuses it because its compactions are behind. That wait is part of the result. */
+/**
+ * Repeats a command for as long as the node refuses it because its compactions are behind. That wait is part
+ * of the result.
+ */
 export function sendWithRetries(client: RedisClient, words: Words): Promise<unknown> {
   const [name, ...args] = words;
   return client.send(name, args).catch(async (error: Error) => {
@@ -19,7 +22,10 @@ export function sendWithRetries(client: RedisClient, words: Words): Promise<unkn
   });
 }
 
-/** `next` returns the commands of one operation, which a client sends as a pipeline. Rejects if a command fails. */
+/**
+ * `next` returns the commands of one operation, which a client sends as a pipeline. Rejects if a command
+ * fails.
+ */
 export async function loadRedis(
   servers: Servers,
   port: number,
@@ -39,7 +45,8 @@ export async function loadRedis(
     const loop = async (client: RedisClient): Promise<void> => {
       for (; performance.now() < startMs + seconds * 1000; operations++)
         await Promise.all(next().map((words) => sendWithRetries(client, words)));
-      // The first client to stop ends the measurement. Without further writes, the last WAITAOF can take a second.
+      // The first client to stop ends the measurement. Without further writes, the last WAITAOF can take a
+      // second.
       sample ??= { opsPerSecond: (operations * 1000) / (performance.now() - startMs), ...cpuPer(operations) };
     };
     await Promise.all(clients.map(loop));

@@ -4,7 +4,9 @@ import { median } from "../engine/report.ts";
 /** One measurement of one program. */
 export interface Sample {
   readonly opsPerSecond: number;
-  /** Processor time per operation of all processes of the program, in microseconds. `undefined`: not known. */
+  /**
+   * Processor time per operation of all processes of the program, in microseconds. `undefined`: not known.
+   */
   readonly cpuMicros: number | undefined;
   /** The same for the busiest node alone, and for the process of the clients. */
   readonly busiestCpuMicros?: number | undefined;

@@ -1,4 +1,7 @@
-/** The servers that are compared: started on free loopback ports, each in a directory of its own, and stopped again. */
+/**
+ * The servers that are compared: started on free loopback ports, each in a directory of its own, and stopped
+ * again.
+ */
 import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
-/** What is compared with each peer. A subject measures both programs, in turns, and returns a sample of each. */
+/**
+ * What is compared with each peer. A subject measures both programs, in turns, and returns a sample of each.
+ */
 import { join } from "node:path";
 import { connect } from "../../src/client/client.ts";
 import { counted } from "../../src/lib/counted.ts";
@@ -26,7 +28,10 @@ export interface Effort {
   readonly scale: number;
   /** One element per cluster that is measured. `undefined`: default flags. */
   readonly shards: readonly (number | undefined)[];
-  /** How long each load runs on a cluster before it is measured. Bun compiles a node's functions during this time. */
+  /**
+   * How long each load runs on a cluster before it is measured. Bun compiles a node's functions during this
+   * time.
+   */
   readonly warmUpSeconds: number;
   /** Only rows with a matching name are measured. */
   readonly rows: RegExp;
@@ -51,7 +56,10 @@ const REDIS_LOADS: readonly RedisLoad[] = [
   ...COLLECTION_COMMANDS.map((command) => ({ command, clients: 50, pipeline: 1, requests: 30_000 })),
 ];
 const JOBS = 5000;
-/** Bun compiles the functions of a node in the first seconds of each load. Until then a SET costs half as much again. */
+/**
+ * Bun compiles the functions of a node in the first seconds of each load. Until then a SET costs half as much
+ * again.
+ */
 const WARM_UP_ROUNDS = 2;
 
 /** One node in the text protocol, beside a redis-server that syncs every write. */
@@ -151,7 +159,10 @@ export async function besideEtcd(shards: number | undefined, effort: Effort): Pr
 }
 
 const VALUE = "x".repeat(100);
-/** Returns when the primary and one replica have synced the client's writes. Flotilla's reply to a write means the same. */
+/**
+ * Returns when the primary and one replica have synced the client's writes. Flotilla's reply to a write means
+ * the same.
+ */
 const WAIT_FOR_MAJORITY: Words = ["WAITAOF", "1", "1", "0"];
 
 /** Three nodes beside a Redis primary with two replicas. The clients connect to the leader or the primary. */

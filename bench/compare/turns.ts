@@ -8,7 +8,10 @@ interface Turns {
   readonly tell: (progress: string) => void;
 }
 
-/** Measures the sides in alternating order. Compares `ours` with each other side, and `baseline` with each peer. */
+/**
+ * Measures the sides in alternating order. Compares `ours` with each other side, and `baseline` with each
+ * peer.
+ */
 export async function compareInTurns<Side>(
   what: string,
   sides: Sides<Side>,

@@ -1,6 +1,6 @@
 /**
- * The benchmarks, named as in db_bench, and their groups. The benchmarks of a group run in this order, in one process
- * and on one store. Each group has its own process, so that its heap starts clean.
+ * The benchmarks, named as in db_bench, and their groups. The benchmarks of a group run in this order, in one
+ * process and on one store. Each group has its own process, so that its heap starts clean.
  */
 
 /** The store at the start of a group: none, or the one that the group `load` made. */
@@ -13,8 +13,8 @@ export interface Group {
 }
 
 /**
- * All benchmarks. `fillbatch` (atomic batches of a thousand, as in db_bench) and `fillawait` (one writer that awaits
- * each write) are additional ones.
+ * All benchmarks. `fillbatch` (atomic batches of a thousand, as in db_bench) and `fillawait` (one writer that
+ * awaits each write) are additional ones.
  */
 export const OPS = [
   "fillseq",
@@ -77,14 +77,14 @@ export interface Figure {
   /** The engine's calls that were used. */
   readonly api?: string;
   /**
-   * Processor time per operation of the calling thread and of the whole process, in microseconds. On a busy machine it
-   * is more reliable than elapsed time.
+   * Processor time per operation of the calling thread and of the whole process, in microseconds. On a busy
+   * machine it is more reliable than elapsed time.
    */
   readonly thread_cpu_us_op?: number;
   readonly process_cpu_us_op?: number;
   /**
-   * The delay of a timer of one millisecond during the benchmark, in milliseconds, and the part of it that the thread
-   * spent computing.
+   * The delay of a timer of one millisecond during the benchmark, in milliseconds, and the part of it that
+   * the thread spent computing.
    */
   readonly loop_p99_ms?: number;
   readonly loop_max_ms?: number;

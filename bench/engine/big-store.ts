@@ -1,7 +1,7 @@
 /**
- * `bun bench/engine/big-store.ts` measures what a large store costs before the first read, and how much memory reads
- * need. All data are in the deepest level, as after a compaction, but are written directly, table by table. Then new
- * processes open the store and measure:
+ * `bun bench/engine/big-store.ts` measures what a large store costs before the first read, and how much
+ * memory reads need. All data are in the deepest level, as after a compaction, but are written directly,
+ * table by table. Then new processes open the store and measure:
  *
  * - the time of `open`, and the resident memory compared with an empty store;
  *
@@ -9,7 +9,8 @@
  *
  * - the same with a small cache and few open tables, which must limit the memory of reads.
  *
- * The operating system caches the files too, but that memory does not belong to the process and is not counted.
+ * The operating system caches the files too, but that memory does not belong to the process and is not
+ * counted.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { parseArgs } from "node:util";

@@ -1,22 +1,27 @@
 /**
- * LevelDB through `classic-level`. Each benchmark uses the fastest calls for it. Microseconds per operation with
- * 200,000 keys, all measured together (Bun 1.4.4, two cores):
+ * LevelDB through `classic-level`. Each benchmark uses the fastest calls for it. Microseconds per operation
+ * with 200,000 keys, all measured together (Bun 1.4.4, two cores):
  *
- * - Single writes: `put` awaited one by one 14; 16 in flight 5.6; 64 in flight 5.2; 1000 in flight 4.4. Used: 1000 in
+ * - Single writes: `put` awaited one by one 14; 16 in flight 5.6; 64 in flight 5.2; 1000 in flight 4.4. Used:
+ *   1000 in
  * flight.
  *
- * - Batches: `batch([...])` of 1000 1.9; `batch().put(...)` of 100 1.6, of 1000 1.1, of 10,000 1.3. Used: chained
+ * - Batches: `batch([...])` of 1000 1.9; `batch().put(...)` of 100 1.6, of 1000 1.1, of 10,000 1.3. Used:
+ *   chained
  * batches of 1000.
  *
- * - Synced writes, 64 at a time: 140 to 200 with any call. LevelDB shares a sync among threads that wait at the same
+ * - Synced writes, 64 at a time: 140 to 200 with any call. LevelDB shares a sync among threads that wait at
+ *   the same
  * time, and the thread pool has few. Used: `put`.
  *
  * - Reads: `getSync` 2.4, `getMany` of 100 2.8, of 1000 2.3, awaited `get` 15. Used: `getSync`.
  *
- * - Scans: `nextv(1000)` with 1 MiB 0.5, with the default 16 KiB 0.6, `next` 0.75, `for await` 0.8. Used: `nextv` with
+ * - Scans: `nextv(1000)` with 1 MiB 0.5, with the default 16 KiB 0.6, `next` 0.75, `for await` 0.8. Used:
+ *   `nextv` with
  * 1 MiB.
  *
- * - Seeks: `seek` and `nextv(1)` on one iterator 16, a new iterator for each 23; on 8 iterators at a time 11, on 64 9.
+ * - Seeks: `seek` and `nextv(1)` on one iterator 16, a new iterator for each 23; on 8 iterators at a time 11,
+ *   on 64 9.
  * Used: 64 at a time, although a single caller would wait longer.
  */
 import { ClassicLevel } from "classic-level";

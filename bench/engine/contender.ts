@@ -7,9 +7,9 @@ export interface ContenderOptions {
 }
 
 /**
- * An engine that is measured. Each method is the whole loop of one benchmark, so each engine can use its fastest calls.
- * Keys and values come from the caller, so the work is the same for all. Methods that read return how many entries they
- * found, and access the key and value of each.
+ * An engine that is measured. Each method is the whole loop of one benchmark, so each engine can use its
+ * fastest calls. Keys and values come from the caller, so the work is the same for all. Methods that read
+ * return how many entries they found, and access the key and value of each.
  */
 export interface Contender {
   /** The calls that each loop makes. */

@@ -3,11 +3,15 @@ import { type Random, seededRandom } from "../../src/lib/prng.ts";
 export const KEY_BYTES = 16;
 export const VALUE_BYTES = 100;
 
-/** A reused key starts with a big-endian number of this many bytes. The rest is filled with "0", as in db_bench. */
+/**
+ * A reused key starts with a big-endian number of this many bytes. The rest is filled with "0", as in
+ * db_bench.
+ */
 const NUMBER_BYTES = 8;
 
 /**
- * A key for a `KeySequence` to fill. A key of `KEY_BYTES + 1` bytes sorts right after a stored key and is never stored.
+ * A key for a `KeySequence` to fill. A key of `KEY_BYTES + 1` bytes sorts right after a stored key and is
+ * never stored.
  */
 export function newKey(length = KEY_BYTES): Uint8Array {
   return new Uint8Array(length).fill(0x30).fill(0, 0, NUMBER_BYTES);
@@ -54,8 +58,8 @@ export class KeySequence {
 }
 
 /**
- * Values that compress to half, made as in db_bench from random bytes that occur twice. They are created before the
- * clock starts, and repeat after 10,000.
+ * Values that compress to half, made as in db_bench from random bytes that occur twice. They are created
+ * before the clock starts, and repeat after 10,000.
  */
 export class Values {
   readonly #values: readonly Uint8Array[];

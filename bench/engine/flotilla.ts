@@ -1,12 +1,14 @@
 /**
- * Flotilla's storage engine. Each benchmark uses the fastest calls for it. Processor time per entry in microseconds,
- * with a million keys (Bun 1.4.4, two busy cores):
+ * Flotilla's storage engine. Each benchmark uses the fastest calls for it. Processor time per entry in
+ * microseconds, with a million keys (Bun 1.4.4, two busy cores):
  *
- * - Scans of a store with one level: `iterate`, reading bytes in place 0.08, through the views `key` and `value` 0.15;
- * `scanSync`, which copies the entries, 0.19. With another table and a full memtable: 0.16, and `scanSync` 0.28. Used:
- * `iterate` in place. LevelDB's `nextv` copies the entries.
+ * - Scans of a store with one level: `iterate`, reading bytes in place 0.08, through the views `key` and
+ *   `value` 0.15;
+ * `scanSync`, which copies the entries, 0.19. With another table and a full memtable: 0.16, and `scanSync`
+ * 0.28. Used: `iterate` in place. LevelDB's `nextv` copies the entries.
  *
- * - Seeks in the same stores: a new iterator for each 4.2 and 8, `seek` on one iterator 2.7 and 7. Used: `seek`.
+ * - Seeks in the same stores: a new iterator for each 4.2 and 8, `seek` on one iterator 2.7 and 7. Used:
+ *   `seek`.
  */
 import { type EngineIterator, open, type Store } from "../../src/storage/open.ts";
 import {

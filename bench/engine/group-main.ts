@@ -13,7 +13,8 @@ export interface GroupTask extends ContenderOptions {
   readonly num: number;
   readonly seed: number;
   /**
-   * The benchmarks to print. The group that loads the store for others runs all its benchmarks, but prints only these.
+   * The benchmarks to print. The group that loads the store for others runs all its benchmarks, but prints
+   * only these.
    */
   readonly ops: readonly string[];
 }

@@ -1,6 +1,6 @@
 /**
- * LMDB through `lmdb`. Each benchmark uses the fastest calls for it. Unsynced writes use an environment that never
- * syncs (`noSync`), synced ones the default, whose `flushed` resolves after the sync.
+ * LMDB through `lmdb`. Each benchmark uses the fastest calls for it. Unsynced writes use an environment that
+ * never syncs (`noSync`), synced ones the default, whose `flushed` resolves after the sync.
  *
  * - Reads: `getBinaryFast`, which reuses one buffer for all values; `getBinary` copies each.
  *
@@ -18,7 +18,9 @@ import {
 import { type KeySequence, newKey, type Values } from "./data.ts";
 
 const WRITES_IN_FLIGHT = 1000;
-/** Room for ten million keys, and for the pages that a transaction replaces. It is address space, not memory. */
+/**
+ * Room for ten million keys, and for the pages that a transaction replaces. It is address space, not memory.
+ */
 const MAP_BYTES = 16 * 1024 * 1024 * 1024;
 
 type Binary = Database<Uint8Array, Uint8Array>;

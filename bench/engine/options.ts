@@ -22,7 +22,8 @@ export interface BenchOptions {
 const NUM_MAX = 1_000_000_000;
 
 /**
- * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has exit code 0.
+ * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has
+ * exit code 0.
  */
 export function parseOptions(args: readonly string[]): BenchOptions {
   const command = createCommand();

@@ -1,5 +1,6 @@
 /**
- * Measurements besides elapsed time. Without /proc, the memory is what Bun reports, and the written bytes are unknown.
+ * Measurements besides elapsed time. Without /proc, the memory is what Bun reports, and the written bytes are
+ * unknown.
  */
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,9 +9,9 @@ import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 const PROBE_MS = 1;
 
 /**
- * Measures how late a timer of one millisecond fires while the probe is on: other events wait that long for the event
- * loop. It also measures how much of the delay the thread spent computing. In the rest it slept in a call or waited for
- * a processor.
+ * Measures how late a timer of one millisecond fires while the probe is on: other events wait that long for
+ * the event loop. It also measures how much of the delay the thread spent computing. In the rest it slept in
+ * a call or waited for a processor.
  */
 export class LoopProbe {
   readonly late: RecordableHistogram = createHistogram();
@@ -111,7 +112,9 @@ export function directoryBytes(directory: string): number {
   return bytes;
 }
 
-/** An engine counts as idle after this long without a write. A merge may compute for a while before it writes. */
+/**
+ * An engine counts as idle after this long without a write. A merge may compute for a while before it writes.
+ */
 const REST_MS_MIN = 200;
 const REST_MS_MAX = 1500;
 const REST_BYTES_PER_MS = 100_000;

@@ -2,8 +2,8 @@ import { plainTable } from "../../src/cli/table.ts";
 import type { EngineName, Figure, Op } from "./benchmarks.ts";
 
 /**
- * Combines several rounds of a benchmark to their medians. The operations per second follow from the median time, so
- * that the two agree.
+ * Combines several rounds of a benchmark to their medians. The operations per second follow from the median
+ * time, so that the two agree.
  */
 export function medianFigure(rounds: readonly Figure[]): Figure {
   const merged: Record<string, unknown> = { ...rounds[0]! };
@@ -27,8 +27,8 @@ export function median(values: readonly number[]): number {
 export type Rounds = ReadonlyMap<Op, ReadonlyMap<EngineName, readonly Figure[]>>;
 
 /**
- * How many times faster Flotilla was, as the median of the rounds' ratios. A disturbance during a round affects both
- * engines.
+ * How many times faster Flotilla was, as the median of the rounds' ratios. A disturbance during a round
+ * affects both engines.
  */
 export function ratio(rounds: Rounds, op: Op, other: EngineName): number | undefined {
   const ours = rounds.get(op)?.get("flotilla");

@@ -1,6 +1,6 @@
 /**
- * RocksDB's own db_bench, from Debian's rocksdb-tools: C++ without the cost of calls from JavaScript. Its benchmarks
- * run in one process, and read the store that `overwrite` has just left, not an idle one.
+ * RocksDB's own db_bench, from Debian's rocksdb-tools: C++ without the cost of calls from JavaScript. Its
+ * benchmarks run in one process, and read the store that `overwrite` has just left, not an idle one.
  */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -91,8 +91,9 @@ async function dbBench({ directory }: RocksdbTask, flags: readonly string[]): Pr
 }
 
 /**
- * Parses a line such as `fillseq : 2.532 micros/op 394908 ops/sec 0.506 seconds 200000 operations; ...`. With several
- * threads db_bench prints the microseconds of one thread. They are converted to elapsed time, as for the other engines.
+ * Parses a line such as `fillseq : 2.532 micros/op 394908 ops/sec 0.506 seconds 200000 operations; ...`. With
+ * several threads db_bench prints the microseconds of one thread. They are converted to elapsed time, as for
+ * the other engines.
  */
 export function figureOf(output: string, line: string, op: Op, num: number): Figure {
   const pattern = new RegExp(

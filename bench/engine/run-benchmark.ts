@@ -28,17 +28,17 @@ export interface Stage {
 }
 
 /**
- * The number of synced writes by each of 64 writers, as in db_bench, and by a single writer. With few keys there are
- * fewer.
+ * The number of synced writes by each of 64 writers, as in db_bench, and by a single writer. With few keys
+ * there are fewer.
  */
 export const SYNCED_BY_EACH_OF_64 = 1000;
 export const SYNCED_BY_ONE = 5000;
 const AWAITED_MAX = 100_000;
 
 /**
- * Benchmarks that read first run on other keys, unmeasured, until that many steps in a row are hardly faster than the best one
- * before. Bun compiles a function in several stages, caches fill, and Flotilla, as LevelDB, merges tables that are read often.
- * Benchmarks that write have no warm-up, since it would change the store.
+ * Benchmarks that read first run on other keys, unmeasured, until that many steps in a row are hardly faster
+ * than the best one before. Bun compiles a function in several stages, caches fill, and Flotilla, as LevelDB,
+ * merges tables that are read often. Benchmarks that write have no warm-up, since it would change the store.
  */
 const WARM_UP_STEP_MS = 500;
 const WARM_UP_STEPS_WITHOUT_GAIN = 4;
@@ -234,8 +234,8 @@ async function warmUp(num: number, run: () => Promise<number>): Promise<void> {
 }
 
 /**
- * Runs `count` operations, with a turn of the event loop after each step, as in any program. An engine needs them to read from
- * tables that a thread of it has merged.
+ * Runs `count` operations, with a turn of the event loop after each step, as in any program. An engine needs
+ * them to read from tables that a thread of it has merged.
  */
 async function inSteps(count: number, run: (count: number) => Promise<number>): Promise<number> {
   let found = 0;

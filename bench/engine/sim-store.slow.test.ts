@@ -1,6 +1,7 @@
 /**
- * Tests the compaction policy over tens of thousands of flushes. `SimStore` throws if levels overlap, plans take tables
- * that are not theirs, compactions never end, or a read is wrong. The tests check the amplifications.
+ * Tests the compaction policy over tens of thousands of flushes. `SimStore` throws if levels overlap, plans
+ * take tables that are not theirs, compactions never end, or a read is wrong. The tests check the
+ * amplifications.
  */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/prng.ts";
@@ -11,7 +12,9 @@ import { SIM_DEFAULTS, simulate, WORKLOADS, type Workload } from "./sim-workload
 const SEED = testSeed("sim-store");
 const FLUSHES = 3000;
 
-/** Upper bounds: bytes written per flushed byte, bytes stored per live byte, and tables that a read searches. */
+/**
+ * Upper bounds: bytes written per flushed byte, bytes stored per live byte, and tables that a read searches.
+ */
 const BOUNDS: Record<Workload, { write: number; space: number; read: number }> = {
   uniform: { write: 8.5, space: 1.15, read: 3.3 },
   zipfian: { write: 7, space: 1.15, read: 3.4 },

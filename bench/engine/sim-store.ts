@@ -1,9 +1,9 @@
 /**
- * A store without a disk, to simulate a compaction policy over very many flushes. Tables are arrays of small numbers,
- * so a merge costs nanoseconds per entry. The policy is the engine's own
- * (`src/storage/compaction/compaction-policy.ts`), and so is the code that splits the output (`output-cuts.ts`). It
- * checks the engine's promises: levels are sorted and disjoint, plans take existing tables that no other plan has, and
- * every key reads as it was last written.
+ * A store without a disk, to simulate a compaction policy over very many flushes. Tables are arrays of small
+ * numbers, so a merge costs nanoseconds per entry. The policy is the engine's own
+ * (`src/storage/compaction/compaction-policy.ts`), and so is the code that splits the output
+ * (`output-cuts.ts`). It checks the engine's promises: levels are sorted and disjoint, plans take existing
+ * tables that no other plan has, and every key reads as it was last written.
  */
 import { type CompactionPlan, conflict } from "../../src/storage/compaction/compaction-plan.ts";
 import {
@@ -57,8 +57,8 @@ export interface SimCounts {
   moved: number;
   dropped: number;
   /**
-   * How often a memtable could not be flushed because level 0 was full. Each stall takes as long as a memtable needs to
-   * fill.
+   * How often a memtable could not be flushed because level 0 was full. Each stall takes as long as a
+   * memtable needs to fill.
    */
   stalls: number;
   level0Max: number;
@@ -110,8 +110,8 @@ export class SimStore {
   }
 
   /**
-   * Flushes a memtable: `kinds[i]` belongs to `keys[i]`, and the keys are sorted and unique. Meanwhile the workers
-   * compact.
+   * Flushes a memtable: `kinds[i]` belongs to `keys[i]`, and the keys are sorted and unique. Meanwhile the
+   * workers compact.
    */
   flush(keys: Uint32Array, kinds: Uint32Array): void {
     const { counts } = this;

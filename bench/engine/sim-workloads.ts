@@ -5,8 +5,8 @@ export const WORKLOADS = ["uniform", "zipfian", "sequential", "deletes", "queue"
 export type Workload = (typeof WORKLOADS)[number];
 
 /**
- * The default options at a small scale: a memtable holds 64 entries instead of 280,000, and everything else is in
- * proportion. The live data are about 300 memtables.
+ * The default options at a small scale: a memtable holds 64 entries instead of 280,000, and everything else
+ * is in proportion. The live data are about 300 memtables.
  */
 export const SIM_DEFAULTS: SimOptions = {
   keys: 20_000,
@@ -27,7 +27,8 @@ const FLUSH_ENTRIES = 64;
 const LIFETIME = 200;
 
 /**
- * The figures of a run. Write amplification covers the whole run. Space and read amplification are averages of samples.
+ * The figures of a run. Write amplification covers the whole run. Space and read amplification are averages
+ * of samples.
  */
 export interface SimResult {
   readonly workload: Workload;
@@ -50,7 +51,8 @@ export interface SimResult {
 }
 
 /**
- * Runs a workload for `flushes` flushes, then all pending compactions, then a full compaction. Throws if a check fails.
+ * Runs a workload for `flushes` flushes, then all pending compactions, then a full compaction. Throws if a
+ * check fails.
  */
 export function simulate(
   workload: Workload,
@@ -174,8 +176,8 @@ function writerOf(workload: Workload, keyCount: number, random: Random): Writer 
 }
 
 /**
- * Gray et al., "Quickly Generating Billion-Record Synthetic Databases", 1994, as in YCSB, with the ranks spread over
- * the keys.
+ * Gray et al., "Quickly Generating Billion-Record Synthetic Databases", 1994, as in YCSB, with the ranks
+ * spread over the keys.
  */
 function zipfian(keyCount: number, random: Random): () => number {
   const theta = 0.99;

@@ -1,6 +1,6 @@
 /**
- * A worker that drops the tables below a directory from the page cache every second, and posts a message each time. The calls can take
- * long, so they must not run on the thread that measures latency.
+ * A worker that drops the tables below a directory from the page cache every second, and posts a message each
+ * time. The calls can take long, so they must not run on the thread that measures latency.
  */
 import { dlopen } from "bun:ffi";
 import { closeSync, openSync } from "node:fs";

@@ -5,7 +5,10 @@ import { measureRedis } from "../compare/subjects.ts";
 import { compareInTurns } from "../compare/turns.ts";
 import { peakMibOf, type Run } from "./store.ts";
 
-/** The requests of a round for each second of `--seconds`. The SETs create the keys of the GETs, and `rate limit` is a script. */
+/**
+ * The requests of a round for each second of `--seconds`. The SETs create the keys of the GETs, and `rate
+ * limit` is a script.
+ */
 const LOADS = [
   ["SET", 20_000],
   ["GET", 50_000],

@@ -23,7 +23,10 @@ export async function measureReads(run: Run): Promise<Figures> {
   await once(dropper, "message");
   using client = store.connect();
 
-  /** Warms the store up, and returns a load that lasts about `run.seconds`. redis-benchmark has no limit of time. */
+  /**
+   * Warms the store up, and returns a load that lasts about `run.seconds`. redis-benchmark has no limit of
+   * time.
+   */
   const prepare = async (keys: number, ...words: string[]): Promise<() => Promise<number>> => {
     run.tell(words[0]!);
     const send = (requests: number): Promise<number> => sendRandom(store.ports[0]!, keys, words, requests);
@@ -50,7 +53,8 @@ export async function measureReads(run: Run): Promise<Figures> {
 
   // The writes come last, because they start flushes and compactions.
   const appendRate = await (await prepare(run.keys, "APPEND", "key:__rand_int__", "x"))();
-  // Otherwise the HSETs would share the machine with the compactions of the APPENDs, of which a faster store leaves more.
+  // Otherwise the HSETs would share the machine with the compactions of the APPENDs, of which a faster store
+  // leaves more.
   await store.settle();
   run.tell("HSET");
   await overwriteHashes(store, hashesFor(run.keys), run.seconds / 2);
@@ -100,8 +104,9 @@ async function sendRandom(port: number, keys: number, words: string[], requests:
 }
 
 /**
- * Resolves to requests per second. A filter could rule out a new field without a read, so the existing field is replaced. The one
- * value of redis-benchmark would make kept data compressible, so the clients run in this process.
+ * Resolves to requests per second. A filter could rule out a new field without a read, so the existing field
+ * is replaced. The one value of redis-benchmark would make kept data compressible, so the clients run in this
+ * process.
  */
 async function overwriteHashes(store: Store, hashes: number, seconds: number): Promise<number> {
   const startMs = performance.now();

@@ -1,4 +1,6 @@
-/** The processes of a subject, sized for a small machine, with their data in the directory of the benchmark. */
+/**
+ * The processes of a subject, sized for a small machine, with their data in the directory of the benchmark.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { RedisClient } from "bun";

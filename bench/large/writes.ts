@@ -15,7 +15,9 @@ const PIPELINE_WRITES = 100;
 const RETRY_MS = 10;
 /** While nodes join, one client pauses this long after each pipeline. */
 const JOIN_PAUSE_MS = 20;
-/** A prime. Its multiples visit all keys in a scattered order, because sorted keys would need no compaction. */
+/**
+ * A prime. Its multiples visit all keys in a scattered order, because sorted keys would need no compaction.
+ */
 const STRIDE = 15_485_863;
 /** Much larger than a block of a table, so that compression finds no repetitions. */
 const POOL = randomBytes(16 * MIB);
@@ -118,7 +120,9 @@ function load(store: Store, { tell }: Run, write: Write, count: number): Promise
   return sendPipelines(store, write, indexes(), PIPELINES, 0);
 }
 
-/** A refused write is counted, and sent again in the client's next pipeline. Rejects after any other error. */
+/**
+ * A refused write is counted, and sent again in the client's next pipeline. Rejects after any other error.
+ */
 async function sendPipelines(
   store: Store,
   write: Write,

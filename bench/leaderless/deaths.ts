@@ -12,7 +12,9 @@ const WARM_UP_MS = 2_000;
 
 export interface Gap {
   readonly mode: "quorum" | "raft";
-  /** The longest time without an acknowledged write, in an undisturbed window and in the one after the kill. */
+  /**
+   * The longest time without an acknowledged write, in an undisturbed window and in the one after the kill.
+   */
   readonly undisturbedMs: Spread;
   readonly afterKillMs: Spread;
 }

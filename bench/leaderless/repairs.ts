@@ -19,7 +19,8 @@ export interface RepairCost {
 }
 
 /**
- * Writes `mib` of data, and gives one node an old copy of its disk, in which `share` of the values are older. No other node has hints for it.
+ * Writes `mib` of data, and gives one node an old copy of its disk, in which `share` of the values are older.
+ * No other node has hints for it.
  */
 export async function measureRepair(mib: number, share: number): Promise<RepairCost> {
   const keys = Math.ceil((mib * 1024 * 1024) / VALUE_BYTES);

@@ -13,7 +13,10 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
-/** A gRPC server on the HTTP/2 of the runtime. `answer` returns the reply's message; `undefined` refuses the call. */
+/**
+ * A gRPC server on the HTTP/2 of the runtime. `answer` returns the reply's message; `undefined` refuses the
+ * call.
+ */
 async function startServer(answer: (path: string, message: Buffer) => Buffer | undefined): Promise<number> {
   const server: Http2Server = createServer();
   server.on("stream", (stream: ServerHttp2Stream, headers) => {

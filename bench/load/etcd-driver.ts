@@ -57,7 +57,10 @@ const GET = template(new Uint8Array(0));
 /** Field 7: the node that is asked answers with what it has. */
 const SERIALIZABLE_GET = template(Buffer.of(0x38, 1));
 
-/** Whether the reply to a get has an entry: field 2, behind the header in field 1. gRPC's prefix has five bytes. */
+/**
+ * Whether the reply to a get has an entry: field 2, behind the header in field 1. gRPC's prefix has five
+ * bytes.
+ */
 function hasEntry(data: Uint8Array): boolean {
   const headerEnd = data[5] === 0x0a ? 7 + data[6]! : 5;
   return data[headerEnd] === 0x12;

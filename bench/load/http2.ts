@@ -1,7 +1,7 @@
 /**
- * HTTP/2 frames (RFC 9113), as far as a gRPC client needs them to measure a server: each call is one HEADERS and one
- * DATA frame, and its reply ends with a frame that ends the stream. Replies' headers are not decoded: only a successful
- * call has a DATA frame.
+ * HTTP/2 frames (RFC 9113), as far as a gRPC client needs them to measure a server: each call is one HEADERS
+ * and one DATA frame, and its reply ends with a frame that ends the stream. Replies' headers are not decoded:
+ * only a successful call has a DATA frame.
  */
 import type { ByteWriter } from "../../protocol/cbor.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -45,7 +45,8 @@ export function writePreface(writer: ByteWriter): void {
 /** The headers of all calls of `path`, without use of HPACK's dynamic table (RFC 7541). */
 export function callHeaders(path: string, authority: string): Uint8Array {
   const text = (value: string): number[] => [value.length, ...utf8(value)];
-  // Indexes of the static table: 3 `:method: POST`, 6 `:scheme: http`, 4 `:path`, 1 `:authority`, 31 `content-type`.
+  // Indexes of the static table: 3 `:method: POST`, 6 `:scheme: http`, 4 `:path`, 1 `:authority`, 31
+  // `content-type`.
   return Uint8Array.from([
     0x83,
     0x86,

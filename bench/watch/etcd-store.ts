@@ -1,4 +1,7 @@
-/** etcd's gRPC API. Requests go to the leader, as those of Flotilla's client do. The numbers are the fields of etcd's `rpc.proto`. */
+/**
+ * etcd's gRPC API. Requests go to the leader, as those of Flotilla's client do. The numbers are the fields of
+ * etcd's `rpc.proto`.
+ */
 import { eventually } from "../../test/support/eventually.ts";
 import type { Servers } from "../compare/servers.ts";
 import { GrpcConnection } from "./grpc-connection.ts";

@@ -6,7 +6,10 @@ import type { Store } from "./store.ts";
 const KEY = utf8("watched");
 const LATE_MS = 10_000;
 
-/** Writes a watched key, one write at a time. Returns the milliseconds from the start of each write to its event. */
+/**
+ * Writes a watched key, one write at a time. Returns the milliseconds from the start of each write to its
+ * event.
+ */
 export async function eventDelays(store: Store, seconds: number): Promise<number[]> {
   let arrived = Promise.withResolvers<number>();
   using _watch = await store.watch(KEY, () => arrived.resolve(performance.now()));

@@ -1,4 +1,6 @@
-/** The two wire types of Protocol Buffers that etcd's messages use: integers, and bytes or nested messages. */
+/**
+ * The two wire types of Protocol Buffers that etcd's messages use: integers, and bytes or nested messages.
+ */
 
 const VARINT = 0;
 const BYTES = 2;

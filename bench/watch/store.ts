@@ -5,7 +5,10 @@ import type { Servers } from "../compare/servers.ts";
 export interface Store extends Disposable {
   readonly servers: Servers;
   put(key: Uint8Array): Promise<unknown>;
-  /** Writes the key if it has this revision, which is 0 for a missing key. Resolves with the new revision; rejects otherwise. */
+  /**
+   * Writes the key if it has this revision, which is 0 for a missing key. Resolves with the new revision;
+   * rejects otherwise.
+   */
   putAtRevision(key: Uint8Array, revision: number): Promise<number>;
   /** Reads two keys, and writes both if neither has changed. Resolves with whether it did. */
   transfer(from: Uint8Array, to: Uint8Array): Promise<boolean>;

@@ -3,7 +3,10 @@ import { startCpuMeter } from "../compare/cpu-meter.ts";
 import type { Sample } from "../compare/report.ts";
 import type { Store } from "./store.ts";
 
-/** A closed loop in which each client updates a key of its own, on the condition that it has the revision of the last update. */
+/**
+ * A closed loop in which each client updates a key of its own, on the condition that it has the revision of
+ * the last update.
+ */
 export async function measureTransactions(store: Store, clients: number, seconds: number): Promise<Sample> {
   const run = crypto.randomUUID().slice(0, 8);
   const cpuPer = startCpuMeter(store.servers);

@@ -1,4 +1,7 @@
-/** Keeps a copy of the keys under `config/` in memory, and prints it after each change. Arguments: the addresses of nodes. */
+/**
+ * Keeps a copy of the keys under `config/` in memory, and prints it after each change. Arguments: the
+ * addresses of nodes.
+ */
 import { connect, FlotillaError } from "flotilla";
 
 const addresses = process.argv.slice(2);

@@ -1,4 +1,7 @@
-/** Counts the data blocks that lookups of missing keys read. Arguments: sizes of the bloom filter, in bits per key. */
+/**
+ * Counts the data blocks that lookups of missing keys read. Arguments: sizes of the bloom filter, in bits per
+ * key.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * A shopping cart in the leaderless keyspace `carts`. Without arguments, it shows the cart. `add <item>` and `merge` replace the siblings
- * with their union, as Dynamo's cart does (Dynamo §4.4). With `--one`, one replica is enough for each read and write.
+ * A shopping cart in the leaderless keyspace `carts`. Without arguments, it shows the cart. `add <item>` and
+ * `merge` replace the siblings with their union, as Dynamo's cart does (Dynamo §4.4). With `--one`, one
+ * replica is enough for each read and write.
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";

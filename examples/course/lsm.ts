@@ -1,4 +1,7 @@
-/** Runs steps on an embedded store, and shows its levels. Steps: `put <key> <value>`, `delete <key>`, `flush`, `compact`. */
+/**
+ * Runs steps on an embedded store, and shows its levels. Steps: `put <key> <value>`, `delete <key>`, `flush`,
+ * `compact`.
+ */
 import { open } from "flotilla/engine";
 
 const words = process.argv.slice(2);

@@ -1,4 +1,7 @@
-/** Adds a job for each number on standard input, and prints the number when the cluster has acknowledged the job. */
+/**
+ * Adds a job for each number on standard input, and prints the number when the cluster has acknowledged the
+ * job.
+ */
 import { createInterface } from "node:readline";
 import { type FlowJob, FlowProducer, Queue } from "bullmq";
 import { connection, logError, QUEUE, type Task } from "./queue.ts";
@@ -8,7 +11,9 @@ const IN_FLIGHT_MAX = 50;
 const queue = new Queue<Task>(QUEUE, { connection }).on("error", logError);
 const flows = new FlowProducer({ connection }).on("error", logError);
 
-/** After a failover, the client resends its unanswered commands. BullMQ ignores a job whose id it already has. */
+/**
+ * After a failover, the client resends its unanswered commands. BullMQ ignores a job whose id it already has.
+ */
 function job(name: string, id: string, n: number) {
   return { name, queueName: QUEUE, data: { n }, opts: { jobId: id, attempts: 3, backoff: 100 } };
 }

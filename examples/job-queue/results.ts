@@ -1,4 +1,7 @@
-/** Prints the id and the result of each job that completes from now on. BullMQ reads these events from a stream. */
+/**
+ * Prints the id and the result of each job that completes from now on. BullMQ reads these events from a
+ * stream.
+ */
 import { QueueEvents } from "bullmq";
 import { connection, logError, QUEUE } from "./queue.ts";
 

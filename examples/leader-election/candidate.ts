@@ -1,4 +1,7 @@
-/** Waits to become the leader, and then counts in a key until it loses the lock. Arguments: a name, and the addresses of nodes. */
+/**
+ * Waits to become the leader, and then counts in a key until it loses the lock. Arguments: a name, and the
+ * addresses of nodes.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, FlotillaError, type Lock } from "flotilla";
 

@@ -4,12 +4,12 @@ import { REQUIREMENTS } from "../requirements.ts";
 import { BOOL, BYTES, choice, listOf, orNil, TEXT } from "./body-items.ts";
 import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 
-/** Most rules that are read. A user has far fewer. */
+/** The maximum number of rules that are read. A user has far fewer. */
 export const USER_RULES_MAX = 4096;
 
 /**
- * Proves the identity of the client. What follows on its connection is done in the name of this user. The answer is `true`, or the error
- * UNAUTHENTICATED, which does not tell whether there is such a user.
+ * Proves the identity of the client. What follows on its connection is done in the name of this user. The
+ * answer is `true`, or the error UNAUTHENTICATED, which does not tell whether there is such a user.
  */
 export interface Authenticate extends RequestOf<typeof authenticate> {}
 const authenticate = adminRequest({
@@ -22,8 +22,8 @@ const authenticate = adminRequest({
 });
 
 /**
- * Changes a user, or creates it, by the rules of Redis' ACL SETUSER and some more (`docs/security.md`); `undefined`: deletes it. The
- * answer is whether the user existed.
+ * Changes a user, or creates it, by the rules of Redis' ACL SETUSER and some more (`docs/security.md`);
+ * `undefined`: deletes it. The answer is whether the user existed.
  */
 export interface ChangeUser extends RequestOf<typeof changeUser> {}
 const changeUser = adminRequest({
@@ -52,7 +52,10 @@ const listUsers = adminRequest({
   describe: () => "list of users",
 });
 
-/** Makes a token with which one node may join the cluster within the next hour. The answer is the token, as text. */
+/**
+ * Makes a token with which one node may join the cluster within the next hour. The answer is the token, as
+ * text.
+ */
 export interface CreateToken extends RequestOf<typeof createToken> {}
 const createToken = adminRequest({
   type: 59,

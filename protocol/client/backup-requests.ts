@@ -8,8 +8,9 @@ import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-re
 export const BACKUP_LEASE_MS = 60_000;
 
 /**
- * The response to a request for a snapshot or for all changes without `knowsBatches`, once the group has had a strict batch (see the log
- * command `commit`). Nodes of version 0.3.0 cannot decode that field, so a newer program sends it only after this error.
+ * The response to a request for a snapshot or for all changes without `knowsBatches`, once the group has had
+ * a strict batch (see the log command `commit`). Nodes of version 0.3.0 cannot decode that field, so a newer
+ * program sends it only after this error.
  */
 export const OLD_BACKUP_PROGRAM = errorResponse(
   "CROSS_SHARD",
@@ -17,8 +18,9 @@ export const OLD_BACKUP_PROGRAM = errorResponse(
 );
 
 /**
- * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the group's state and the `node`
- * that keeps the snapshot. The node releases it when it has not been read for `BACKUP_LEASE_MS`.
+ * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the
+ * group's state and the `node` that keeps the snapshot. The node releases it when it has not been read for
+ * `BACKUP_LEASE_MS`.
  */
 export interface OpenBackup {
   readonly kind: "openBackup";
@@ -59,7 +61,10 @@ const openBackup = adminRequest({
   describe: ({ shard }) => `snapshot of the group of shard ${shard}`,
 });
 
-/** Reads a part of a snapshot (`backup-rows.ts`). After the last part, the response has no value. Any node passes it on to `node`. */
+/**
+ * Reads a part of a snapshot (`backup-rows.ts`). After the last part, the response has no value. Any node
+ * passes it on to `node`.
+ */
 export interface ReadBackup extends RequestOf<typeof readBackup> {}
 const readBackup = adminRequest({
   type: 81,
@@ -75,7 +80,10 @@ const readBackup = adminRequest({
   describe: ({ node }) => `read of a snapshot on ${node}`,
 });
 
-/** Reads the next live records of a leaderless keyspace from a majority. The values of the entries are encoded records. */
+/**
+ * Reads the next live records of a leaderless keyspace from a majority. The values of the entries are encoded
+ * records.
+ */
 export interface ReadRecords extends RequestOf<typeof readRecords> {}
 const readRecords = adminRequest({
   type: 82,

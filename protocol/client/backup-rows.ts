@@ -1,6 +1,7 @@
 /**
- * The keys and pages of a group's snapshot, as nodes send them to `flotilla backup` and as a backup stores them. Rows name shards,
- * keyspaces and keys, so that a backup does not depend on the layout of the engine. `docs/internals/formats/backup.md` describes the bytes.
+ * The keys and pages of a group's snapshot, as nodes send them to `flotilla backup` and as a backup stores
+ * them. Rows name shards, keyspaces and keys, so that a backup does not depend on the layout of the engine.
+ * `docs/internals/formats/backup.md` describes the bytes.
  */
 import { ByteWriter, CborReader } from "../cbor.ts";
 import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";

@@ -91,7 +91,10 @@ export type ValueOf<I extends Item<unknown>> = ReturnType<I["decode"]>;
 export type Items = Readonly<Record<string, Item<unknown>>>;
 export type FieldsOf<I extends Items> = { readonly [Name in keyof I]: ValueOf<I[Name]> };
 
-/** An array of these items. Their order is the wire format. The decoder adds `kind`, if there is one, to its result. */
+/**
+ * An array of these items. Their order is the wire format. The decoder adds `kind`, if there is one, to its
+ * result.
+ */
 export function tupleOf<I extends Items>(items: I, kind?: string): Item<FieldsOf<I>> {
   const entries = Object.entries(items);
   return {
@@ -112,7 +115,10 @@ type UnionOf<Kinds extends Readonly<Record<string, Items>>> = {
   [Kind in keyof Kinds]: { readonly kind: Kind } & FieldsOf<Kinds[Kind]>;
 }[keyof Kinds];
 
-/** A pair of the position of a kind and a `tupleOf` its items, so new kinds go at the end. `what` names the item in errors. */
+/**
+ * A pair of the position of a kind and a `tupleOf` its items, so new kinds go at the end. `what` names the
+ * item in errors.
+ */
 export function unionOf<Kinds extends Readonly<Record<string, Items>>>(
   what: string,
   kinds: Kinds,

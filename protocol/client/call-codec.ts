@@ -1,6 +1,6 @@
 /**
- * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. This is the pipeline form of
- * `README.md`; `single-step-codec.ts` has the form of version 0.2.0.
+ * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. This
+ * is the pipeline form of `README.md`; `single-step-codec.ts` has the form of version 0.2.0.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -14,7 +14,9 @@ export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipel
 
 /** Consecutive commands of one connection. */
 export interface Pipeline {
-  /** The name of the connection's keyspace; "0" for the default one. `undefined`: the sender has omitted it. */
+  /**
+   * The name of the connection's keyspace; "0" for the default one. `undefined`: the sender has omitted it.
+   */
   readonly database: string | undefined;
   /** The scripts that EVALSHA may name. Without a text, the receiver looks in its cache. */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
@@ -25,7 +27,10 @@ export interface Pipeline {
   readonly cursor?: number | undefined;
   /** Asks for `CallResult.scriptKeys` and `CallResult.record`. */
   readonly wantsScriptKeys?: boolean | undefined;
-  /** The sender has dropped an earlier result of this query, so statistics, MONITOR and the like must not see it again. Feature level 5. */
+  /**
+   * The sender has dropped an earlier result of this query, so statistics, MONITOR and the like must not see
+   * it again. Feature level 5.
+   */
   readonly isRepeat?: boolean | undefined;
 }
 
@@ -37,7 +42,10 @@ export interface Ticket {
   readonly order: number;
 }
 
-/** The step has found nothing, and its reply is that of a timeout. The leader will tell the ticket's node when to send it again. */
+/**
+ * The step has found nothing, and its reply is that of a timeout. The leader will tell the ticket's node when
+ * to send it again.
+ */
 export interface Blocked {
   readonly order: number;
   /** 0: no limit. */
@@ -64,17 +72,23 @@ export interface MultiBlock {
 
 export interface CallResult {
   /**
-   * The RESP replies of the first steps. The other steps were not executed, and the sender must send them again. No reply at all means
-   * that the receiver needs the texts of the scripts.
+   * The RESP replies of the first steps. The other steps were not executed, and the sender must send them
+   * again. No reply at all means that the receiver needs the texts of the scripts.
    */
   readonly replies: readonly Uint8Array[];
-  /** The client's node publishes these, because the writes that they may announce are committed once it has the result. */
+  /**
+   * The client's node publishes these, because the writes that they may announce are committed once it has
+   * the result.
+   */
   readonly messages: readonly PublishedMessage[];
   readonly blocked?: Blocked | undefined;
   readonly part?: Part | undefined;
   /** For each reply. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
-  /** Only together with `scriptKeys`. `undefined`: the steps have changed nothing, or the leader runs version 0.3.0. */
+  /**
+   * Only together with `scriptKeys`. `undefined`: the steps have changed nothing, or the leader runs version
+   * 0.3.0.
+   */
   readonly record?: WrittenRecord | undefined;
 }
 

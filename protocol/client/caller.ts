@@ -1,6 +1,7 @@
 /**
- * In whose name a request is executed. The node that has received it from a client notes the user in the request, so that it stays with
- * it on every way, also to other nodes. A request without a caller comes from a node itself.
+ * In whose name a request is executed. The node that has received it from a client notes the user in the
+ * request, so that it stays with it on every way, also to other nodes. A request without a caller comes from
+ * a node itself.
  */
 import type { ClientRequest } from "../messages.ts";
 

@@ -1,6 +1,7 @@
 /**
- * A request whose keys may belong to several groups goes to the coordinator, which is the leader of shard 0. Its stamp belongs to a session
- * of that shard. On the wire, a frame of the type `COORDINATED` holds the request's own type and body, so earlier versions refuse it.
+ * A request whose keys may belong to several groups goes to the coordinator, which is the leader of shard 0.
+ * Its stamp belongs to a session of that shard. On the wire, a frame of the type `COORDINATED` holds the
+ * request's own type and body, so earlier versions refuse it.
  */
 import { type ShardId, shardId } from "../ids.ts";
 import type { Batch, Call, Query } from "./data-messages.ts";
@@ -29,8 +30,8 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 }
 
 /**
- * The coordinator's batches, and the pipelines that nodes send to it, end at this weight. A larger batch would lock keys for steps that do not
- * fit into its log record.
+ * The coordinator's batches, and the pipelines that nodes send to it, end at this weight. A larger batch
+ * would lock keys for steps that do not fit into its log record.
  */
 export const BATCH_WEIGHT_MAX = 512 * 1024;
 const KEY_WEIGHT = 80;

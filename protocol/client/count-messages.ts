@@ -2,19 +2,26 @@
 import type { ShardId } from "../ids.ts";
 import type { Consistency, InKeyspace } from "./data-messages.ts";
 
-/** Counts the keys of the shards from `shard` up to `shardEnd` (excluded), as far as the group of `shard` gets in one short step. */
+/**
+ * Counts the keys of the shards from `shard` up to `shardEnd` (excluded), as far as the group of `shard` gets
+ * in one short step.
+ */
 export interface Count extends InKeyspace {
   readonly kind: "count";
   readonly shard: ShardId;
   readonly shardEnd: ShardId;
-  /** An exact count starts counters. Otherwise the replica uses those that it has, and estimates the other shards. */
+  /**
+   * An exact count starts counters. Otherwise the replica uses those that it has, and estimates the other
+   * shards.
+   */
   readonly isExact: boolean;
   readonly consistency: Consistency;
 }
 
 /**
- * Why a count has ended. `done`: it has reached the end of the range or of the group. `paused`: the step is over, and the replica keeps its
- * progress. `needsScan`: the next shard has a key that expires without a mutation, so the caller must scan it.
+ * Why a count has ended. `done`: it has reached the end of the range or of the group. `paused`: the step is
+ * over, and the replica keeps its progress. `needsScan`: the next shard has a key that expires without a
+ * mutation, so the caller must scan it.
  */
 export const COUNT_STATES = ["done", "paused", "needsScan"] as const;
 export type CountState = (typeof COUNT_STATES)[number];
@@ -25,7 +32,10 @@ export interface Counted {
   readonly next: ShardId;
   readonly state: CountState;
   readonly keys: number;
-  /** The keys with a deadline, and the size of all keys and values. Both include expired keys that are still stored. */
+  /**
+   * The keys with a deadline, and the size of all keys and values. Both include expired keys that are still
+   * stored.
+   */
   readonly expiring: number;
   readonly bytes: number;
 }

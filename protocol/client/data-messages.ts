@@ -4,9 +4,10 @@ import type { KeyspaceId, ShardId } from "../ids.ts";
 import type { CollectionType } from "../key-types.ts";
 
 /**
- * `linearizable`: reads the latest acknowledged write (ReadIndex, Raft thesis §6.4). `stale`: reads what the node's replica has
- * applied, which is a prefix of the history, and says how old that is. `lease`: like `linearizable`, but the leader relies on its
- * clock instead of asking a majority (thesis §6.4.1), if the cluster was started with a bound on clock drift.
+ * `linearizable`: reads the latest acknowledged write (ReadIndex, Raft thesis §6.4). `stale`: reads what the
+ * node's replica has applied, which is a prefix of the history, and says how old that is. `lease`: like
+ * `linearizable`, but the leader relies on its clock instead of asking a majority (thesis §6.4.1), if the
+ * cluster was started with a bound on clock drift.
  */
 export type RaftConsistency = "linearizable" | "stale" | "lease";
 
@@ -14,15 +15,16 @@ export type RaftConsistency = "linearizable" | "stale" | "lease";
 export type QuorumLevel = "one" | "quorum" | "all" | number;
 
 /**
- * In a leaderless keyspace `stale` means `one`, and the other words of Raft mean the keyspace's default. In a keyspace of the mode
- * `raft` a `QuorumLevel` means `linearizable`.
+ * In a leaderless keyspace `stale` means `one`, and the other words of Raft mean the keyspace's default. In a
+ * keyspace of the mode `raft` a `QuorumLevel` means `linearizable`.
  */
 export type Consistency = RaftConsistency | QuorumLevel;
 
 /**
- * Makes a write happen once, however often it is sent (Raft thesis §6.3). `session`: the answer to `openSession` of the same shard,
- * 0 for none. `sequence`: the number of the write in its session, from 1. `acknowledgedBelow`: the client has received the answers
- * to all lower sequences, so the shard may forget their results.
+ * Makes a write happen once, however often it is sent (Raft thesis §6.3). `session`: the answer to
+ * `openSession` of the same shard, 0 for none. `sequence`: the number of the write in its session, from 1.
+ * `acknowledgedBelow`: the client has received the answers to all lower sequences, so the shard may forget
+ * their results.
  */
 export interface SessionStamp {
   readonly session: number;
@@ -43,7 +45,10 @@ export interface InKeyspace {
 export interface QuorumWrite {
   /** How many replicas have to acknowledge the write; `undefined`: as many as the keyspace says. */
   readonly level: QuorumLevel | undefined;
-  /** What the client has read of the key: the `context` of the answer. The write replaces that and leaves concurrent values. */
+  /**
+   * What the client has read of the key: the `context` of the answer. The write replaces that and leaves
+   * concurrent values.
+   */
   readonly context: Uint8Array | undefined;
 }
 
@@ -59,9 +64,10 @@ export interface Put extends InKeyspace {
 }
 
 /**
- * How a write changes the key's deadline, the time at which the key expires. `clear`: removes it; `keep`: leaves it; `after`: sets
- * it to this many milliseconds after the write, by the clock of the shard's log; `at`: sets it to this many milliseconds after the
- * Unix epoch. A deadline that is not in the future deletes the key.
+ * How a write changes the key's deadline, the time at which the key expires. `clear`: removes it; `keep`:
+ * leaves it; `after`: sets it to this many milliseconds after the write, by the clock of the shard's log;
+ * `at`: sets it to this many milliseconds after the Unix epoch. A deadline that is not in the future deletes
+ * the key.
  */
 export type Expiry = "clear" | "keep" | "after" | "at";
 
@@ -133,7 +139,10 @@ export interface CompareAndSet extends InKeyspace {
   readonly value: Uint8Array | undefined;
 }
 
-/** Several puts that happen together or not at all. There is at least one, and the first key determines the leader and the session. */
+/**
+ * Several puts that happen together or not at all. There is at least one, and the first key determines the
+ * leader and the session.
+ */
 export interface Batch extends InKeyspace {
   readonly kind: "batch";
   readonly stamp: SessionStamp;
@@ -148,8 +157,8 @@ export interface Clear extends InKeyspace {
 }
 
 /**
- * Redis commands that the leader of the key's shard runs one after the other, as one entry of the shard's log. The response is a value
- * that holds their replies. Nodes send this to each other.
+ * Redis commands that the leader of the key's shard runs one after the other, as one entry of the shard's
+ * log. The response is a value that holds their replies. Nodes send this to each other.
  */
 export interface Call extends InKeyspace {
   readonly kind: "call";
@@ -190,7 +199,10 @@ export interface Exists extends InKeyspace {
   readonly consistency: Consistency;
 }
 
-/** At most `limit` keys in byte order, from `start` (included) to `end` (excluded; `undefined`: to the last key). */
+/**
+ * At most `limit` keys in byte order, from `start` (included) to `end` (excluded; `undefined`: to the last
+ * key).
+ */
 export interface Scan extends InKeyspace {
   readonly kind: "scan";
   readonly start: Uint8Array;
@@ -202,15 +214,21 @@ export interface Scan extends InKeyspace {
   readonly consistency: Consistency;
   /** Only this shard, as nodes ask each other; `undefined`: all shards, merged. */
   readonly shard: ShardId | undefined;
-  /** Extends the scan from `shard` up to this shard (excluded). Fails with CROSS_SHARD unless one Raft group serves them all. */
+  /**
+   * Extends the scan from `shard` up to this shard (excluded). Fails with CROSS_SHARD unless one Raft group
+   * serves them all.
+   */
   readonly shardEnd?: ShardId | undefined;
-  /** Reads this snapshot instead of the current data. The same node must have opened it with `openSnapshot` of the same shard. */
+  /**
+   * Reads this snapshot instead of the current data. The same node must have opened it with `openSnapshot` of
+   * the same shard.
+   */
   readonly snapshot?: number | undefined;
 }
 
 /**
- * Opens a snapshot of the shard for scans, on the node that serves this request. It lasts for `leaseMs`, and each scan of it starts
- * the lease again. It survives a change of the leader, but not a restart of the node.
+ * Opens a snapshot of the shard for scans, on the node that serves this request. It lasts for `leaseMs`, and
+ * each scan of it starts the lease again. It survives a change of the leader, but not a restart of the node.
  */
 export interface OpenSnapshot extends InKeyspace {
   readonly kind: "openSnapshot";
@@ -221,8 +239,8 @@ export interface OpenSnapshot extends InKeyspace {
 }
 
 /**
- * When a key expires: in how many milliseconds, by the clock of the answering node (`left`), or at how many milliseconds after the
- * Unix epoch (`at`). The answer is an integer; -1: never, -2: there is no such key.
+ * When a key expires: in how many milliseconds, by the clock of the answering node (`left`), or at how many
+ * milliseconds after the Unix epoch (`at`). The answer is an integer; -1: never, -2: there is no such key.
  */
 export interface Ttl extends InKeyspace {
   readonly kind: "ttl";

@@ -1,5 +1,6 @@
 /**
- * Declares an administrative request once. Its type, its encoder and its decoder follow from the items of its body:
+ * Declares an administrative request once. Its type, its encoder and its decoder follow from the items of its
+ * body:
  *
  *     export interface DropKeyspace extends RequestOf<typeof dropKeyspace> {}
  *     const dropKeyspace = adminRequest({
@@ -9,7 +10,8 @@
  *       body: arrayBody("dropKeyspace", { id: KEYSPACE, forwarded: BOOL }),
  *     });
  *
- * A body whose length varies implements `Body` by hand. Reads and writes do not use this file, because their hand-written codecs are faster.
+ * A body whose length varies implements `Body` by hand. Reads and writes do not use this file, because their
+ * hand-written codecs are faster.
  */
 
 import { type FieldsOf, type Items, tupleOf } from "./body-items.ts";

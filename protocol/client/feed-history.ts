@@ -1,4 +1,7 @@
-/** A history names the logs to which positions refer. A recovery or a restore can reuse log indexes, so each begins a new epoch. */
+/**
+ * A history names the logs to which positions refer. A recovery or a restore can reuse log indexes, so each
+ * begins a new epoch.
+ */
 import { type ErrorResponse, errorResponse } from "../errors.ts";
 
 const CLUSTER_ID_CHARACTERS = 12;

@@ -24,11 +24,17 @@ export interface FeedPosition {
 export interface WatchStart extends InKeyspace, KeyFilter {
   readonly kind: "watchStart";
   readonly shard: ShardId;
-  /** Also lists the group's keys at that position, as events. Empty for the first page, and then the `cursor` of the last one. */
+  /**
+   * Also lists the group's keys at that position, as events. Empty for the first page, and then the `cursor`
+   * of the last one.
+   */
   readonly cursor: Uint8Array | undefined;
 }
 
-/** Reads the changes after a position. The group's leader responds as soon as there are some, and after `waitMs` at the latest. */
+/**
+ * Reads the changes after a position. The group's leader responds as soon as there are some, and after
+ * `waitMs` at the latest.
+ */
 export interface Changes extends InKeyspace {
   readonly kind: "changes";
   /** The `history` of the page that the position came from; empty: unchecked. */
@@ -47,9 +53,15 @@ export interface ChangePage {
   readonly kind: "changes";
   /** Names the cluster and its epoch. Positions of different histories are unrelated. */
   readonly history: string;
-  /** The position after the page. If its range is narrower than the requested one, the other shards continue in a new group. */
+  /**
+   * The position after the page. If its range is narrower than the requested one, the other shards continue
+   * in a new group.
+   */
   readonly next: FeedPosition;
-  /** All changes with a log time up to this one lie before `next`. For a part of a transaction across groups, that of its commit counts. */
+  /**
+   * All changes with a log time up to this one lie before `next`. For a part of a transaction across groups,
+   * that of its commit counts.
+   */
   readonly completeMs: number;
   /** The page ends inside a transaction that is too large for one page. */
   readonly isCut: boolean;

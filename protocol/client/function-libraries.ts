@@ -1,14 +1,20 @@
 /** The Lua libraries of Redis' FUNCTION commands, as the system group stores them and nodes send them. */
 import { list, oneOf, optional, type RecordOf, record, text } from "../schema.ts";
 
-/** Limits for one library and for all together. Bytes count the code, and the names and descriptions of functions. */
+/**
+ * Limits for one library and for all together. Bytes count the code, and the names and descriptions of
+ * functions.
+ */
 export const LIBRARY_BYTES_MAX = 1024 * 1024;
 export const LIBRARIES_BYTES_MAX = 4 * 1024 * 1024;
 export const LIBRARIES_MAX = 1000;
 export const FUNCTIONS_MAX = 10_000;
 export const FUNCTION_NAME_BYTES_MAX = 256;
 
-/** For this long after it has asked for the libraries, a node may use the response, unless the system group's leader revokes it. */
+/**
+ * For this long after it has asked for the libraries, a node may use the response, unless the system group's
+ * leader revokes it.
+ */
 export const FUNCTION_LEASE_MS = 500;
 
 export interface RegisteredFunction extends RecordOf<typeof registeredFunction> {}
@@ -41,9 +47,9 @@ const functionChange = {
   /** Identifies the change, so that it is applied once however often it is sent. */
   token: text,
   /**
-   * What happens to existing libraries. `load` and `append` refuse a name that exists, with different errors. `ensure` accepts it if the
-   * code is the same. `replace` deletes the libraries of the same names, and `flush` all. `delete` deletes `name`, which must exist;
-   * `discard` deletes it if it exists.
+   * What happens to existing libraries. `load` and `append` refuse a name that exists, with different errors.
+   * `ensure` accepts it if the code is the same. `replace` deletes the libraries of the same names, and
+   * `flush` all. `delete` deletes `name`, which must exist; `discard` deletes it if it exists.
    */
   action: oneOf("load", "append", "ensure", "replace", "flush", "delete", "discard"),
   name: optional<string | undefined>(text),

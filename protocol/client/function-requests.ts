@@ -20,8 +20,8 @@ const changeFunctions = adminRequest({
 });
 
 /**
- * Returns the `FunctionCatalog`, or `unchanged` if it has `version`. `node` may use it for `FUNCTION_LEASE_MS`, or until it gets
- * `RedisClients` with the subject `revokeFunctions`.
+ * Returns the `FunctionCatalog`, or `unchanged` if it has `version`. `node` may use it for
+ * `FUNCTION_LEASE_MS`, or until it gets `RedisClients` with the subject `revokeFunctions`.
  */
 export interface ReadFunctions extends RequestOf<typeof readFunctions> {}
 const readFunctions = adminRequest({

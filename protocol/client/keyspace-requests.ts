@@ -74,7 +74,10 @@ const createKeyspace = adminRequest({
   describe: ({ name }) => `creation of keyspace ${JSON.stringify(name)}`,
 });
 
-/** Changes how many replicas of a leaderless keyspace answer a request that does not say so itself. The answer is the id. */
+/**
+ * Changes how many replicas of a leaderless keyspace answer a request that does not say so itself. The answer
+ * is the id.
+ */
 export interface ChangeKeyspace extends RequestOf<typeof changeKeyspace> {}
 const changeKeyspace = adminRequest({
   type: 53,
@@ -91,7 +94,10 @@ const changeKeyspace = adminRequest({
   describe: () => "change of a keyspace",
 });
 
-/** Sets the size limit of a keyspace, or removes it with 0 bytes. Without `id`, it is the default keyspace. The answer is `true`. */
+/**
+ * Sets the size limit of a keyspace, or removes it with 0 bytes. Without `id`, it is the default keyspace.
+ * The answer is `true`.
+ */
 export interface LimitKeyspace extends RequestOf<typeof limitKeyspace> {}
 const limitKeyspace = adminRequest({
   type: 55,
@@ -108,7 +114,10 @@ const limitKeyspace = adminRequest({
   describe: () => "change of a size limit",
 });
 
-/** Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are deleted later. */
+/**
+ * Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are
+ * deleted later.
+ */
 export interface DropKeyspace extends RequestOf<typeof dropKeyspace> {}
 const dropKeyspace = adminRequest({
   type: 49,
@@ -133,8 +142,9 @@ const listKeyspaces = adminRequest({
 });
 
 /**
- * Compares the replicas of the shard's leaderless keyspaces. The shard's leader answers: without `sinceMs` with its time; otherwise whether a repair that began then or
- * later has reached all replicas: 1 yes, 0 not yet, -1 the last one has missed a replica.
+ * Compares the replicas of the shard's leaderless keyspaces. The shard's leader answers: without `sinceMs`
+ * with its time; otherwise whether a repair that began then or later has reached all replicas: 1 yes, 0 not
+ * yet, -1 the last one has missed a replica.
  */
 export interface RepairRequest extends RequestOf<typeof repair> {}
 const repair = adminRequest({

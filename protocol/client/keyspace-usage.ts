@@ -2,7 +2,10 @@
 import { boolean, list, number, optional, type RecordOf, record, text } from "../schema.ts";
 import { type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
 
-/** The size of a keyspace of the mode `raft`. In the status of a node, it covers the groups that the node leads. */
+/**
+ * The size of a keyspace of the mode `raft`. In the status of a node, it covers the groups that the node
+ * leads.
+ */
 export interface KeyspaceUsage extends RecordOf<typeof keyspaceUsage> {}
 const keyspaceUsage = {
   name: text,
@@ -13,7 +16,10 @@ const keyspaceUsage = {
   /** Whether `keys` and `bytes` come from the engine's tables, in which overwritten keys may count again. */
   isEstimate: boolean,
   limit: optional<SizeLimit | undefined>(sizeLimitSchema),
-  /** The size that it would have if all Raft groups held as much as the fullest one. That group is full when this reaches the limit. */
+  /**
+   * The size that it would have if all Raft groups held as much as the fullest one. That group is full when
+   * this reaches the limit.
+   */
   peakBytes: number,
   /** Whether it has refused a write in the last minute. */
   isRefusing: boolean,

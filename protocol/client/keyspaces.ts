@@ -34,9 +34,14 @@ const quorumSettings = {
   /** How many replicas answer a read, and a write, that does not say so itself. */
   read: quorumLevelSchema,
   write: quorumLevelSchema,
-  /** `lww`: the last writer wins; `siblings`: concurrent values all stay; `counter`: values are numbers, and increments add up. */
+  /**
+   * `lww`: the last writer wins; `siblings`: concurrent values all stay; `counter`: values are numbers, and
+   * increments add up.
+   */
   conflicts: oneOf(...CONFLICTS),
-  /** Whether a hint on the coordinator's disk counts as the acknowledgement of a replica that does not answer. */
+  /**
+   * Whether a hint on the coordinator's disk counts as the acknowledgement of a replica that does not answer.
+   */
   sloppy: optional<boolean | undefined>(boolean),
 };
 export const quorumSettingsSchema = record<QuorumSettings>(quorumSettings);
@@ -50,9 +55,12 @@ export const NO_LEADERLESS_LIMIT =
 /** The size limit of a keyspace of the mode `raft`. */
 export interface SizeLimit extends RecordOf<typeof sizeLimit> {}
 const sizeLimit = {
-  /** The most bytes of keys and values. Replicas and disk space do not count. */
+  /** The maximum number of bytes of keys and values. Replicas and disk space do not count. */
   bytes: whole(1, Number.MAX_SAFE_INTEGER),
-  /** `refuse` writes that could add data, `evict` the keys that were used least recently, or evict only keys with an expiry time. */
+  /**
+   * `refuse` writes that could add data, `evict` the keys that were used least recently, or evict only keys
+   * with an expiry time.
+   */
   whenFull: oneOf(...WHEN_FULL),
 };
 export const sizeLimitSchema = record<SizeLimit>(sizeLimit);
@@ -68,7 +76,10 @@ const keyspace = {
   mode: oneOf(...KEYSPACE_MODES),
   /** Of a keyspace of the mode `quorum`. */
   quorum: optional<QuorumSettings | undefined>(quorumSettingsSchema),
-  /** All its keys lie in one shard, the one of `slotOfKeyspace`, so that a command can change any of them together. */
+  /**
+   * All its keys lie in one shard, the one of `slotOfKeyspace`, so that a command can change any of them
+   * together.
+   */
   colocated: optional<boolean | undefined>(boolean),
   limit: optional<SizeLimit | undefined>(sizeLimitSchema),
 };

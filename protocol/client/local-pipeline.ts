@@ -1,6 +1,6 @@
 /**
- * A call or query may hold its pipeline unencoded while it stays on the client's node. The pipeline is encoded only if the request is
- * forwarded, so a leader copies and parses nothing for its own clients.
+ * A call or query may hold its pipeline unencoded while it stays on the client's node. The pipeline is
+ * encoded only if the request is forwarded, so a leader copies and parses nothing for its own clients.
  */
 
 import { ByteWriter } from "../cbor.ts";

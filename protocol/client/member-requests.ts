@@ -7,9 +7,12 @@ import { BOOL, choice, type Item, listOf, NODE, orNil, SHARD, TEXT, UINT } from 
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
 import { decodeNode } from "./request-fields.ts";
 
-/** Most labels that are read. The cluster allows far fewer, and refuses the rest with an error that explains it. */
+/**
+ * The maximum number of labels that are read. The cluster allows far fewer, and refuses the rest with an
+ * error that explains it.
+ */
 const JOIN_LABELS_MAX = 256;
-/** Most lost nodes that are read: more than a cluster can have. */
+/** The maximum number of lost nodes that are read: more than a cluster can have. */
 const LOST_MAX = 4096;
 
 const SUCCESSOR: Item<NodeId | ""> = {
@@ -28,7 +31,10 @@ const GROUP: Item<GroupId> = {
   },
 };
 
-/** A node asks to join the cluster, or announces a new address. The answer is `joined`, when the system group has committed it. */
+/**
+ * A node asks to join the cluster, or announces a new address. The answer is `joined`, when the system group
+ * has committed it.
+ */
 export interface Join {
   readonly kind: "join";
   readonly node: NodeId;
@@ -100,9 +106,9 @@ const join = adminRequest({
 });
 
 /**
- * `drain`: moves all replicas from `node` to other nodes; it stays a member. `undrain`: lets it hold replicas again. `remove`:
- * drains it and removes it forever. `replace`: like `remove`, and `successor` gets its replicas. The answer comes when the system
- * group has committed the change; the replicas move afterwards.
+ * `drain`: moves all replicas from `node` to other nodes; it stays a member. `undrain`: lets it hold replicas
+ * again. `remove`: drains it and removes it forever. `replace`: like `remove`, and `successor` gets its
+ * replicas. The answer comes when the system group has committed the change; the replicas move afterwards.
  */
 export interface ChangeMember extends RequestOf<typeof changeMember> {}
 const changeMember = adminRequest({
@@ -122,10 +128,11 @@ const changeMember = adminRequest({
 });
 
 /**
- * Changes the replica that `node` has of `shard`, or of every shard (`undefined`). `add`: a learner, which stays one. `promote`:
- * the learner becomes a voter, and replaces another voter if there are enough. `demote`: the voter becomes a learner, and another
- * node becomes a voter. `remove`: removes a learner; with `shard` also a voter, which another node replaces. The answer comes when
- * the change is complete. The cluster may move voters afterwards to balance them.
+ * Changes the replica that `node` has of `shard`, or of every shard (`undefined`). `add`: a learner, which
+ * stays one. `promote`: the learner becomes a voter, and replaces another voter if there are enough.
+ * `demote`: the voter becomes a learner, and another node becomes a voter. `remove`: removes a learner; with
+ * `shard` also a voter, which another node replaces. The answer comes when the change is complete. The
+ * cluster may move voters afterwards to balance them.
  */
 export interface ChangeReplica extends RequestOf<typeof changeReplica> {}
 const changeReplica = adminRequest({
@@ -144,8 +151,8 @@ const changeReplica = adminRequest({
 });
 
 /**
- * Asks for current and planned moves of replicas. With `dryRun` the receiving node answers from what it knows. Otherwise the system
- * group's leader looks for necessary moves at once, and answers.
+ * Asks for current and planned moves of replicas. With `dryRun` the receiving node answers from what it
+ * knows. Otherwise the system group's leader looks for necessary moves at once, and answers.
  */
 export interface Rebalance extends RequestOf<typeof rebalance> {}
 const rebalance = adminRequest({
@@ -158,8 +165,8 @@ const rebalance = adminRequest({
 });
 
 /**
- * Shuts out the nodes `lost` for good, and continues `groups` from the receiving node's replicas alone. The majority of each group must
- * be lost.
+ * Shuts out the nodes `lost` for good, and continues `groups` from the receiving node's replicas alone. The
+ * majority of each group must be lost.
  */
 export interface Recover extends RequestOf<typeof recover> {}
 const recover = adminRequest({
@@ -174,7 +181,9 @@ const recover = adminRequest({
   describe: ({ lost }) => `recovery without ${lost.join(", ")}`,
 });
 
-/** Transfers the leadership of `shard` to `to`; without `shard`, of all shards that the receiving node leads. */
+/**
+ * Transfers the leadership of `shard` to `to`; without `shard`, of all shards that the receiving node leads.
+ */
 export interface TransferLeader extends RequestOf<typeof transferLeader> {}
 const transferLeader = adminRequest({
   type: 36,
@@ -185,7 +194,9 @@ const transferLeader = adminRequest({
   describe: ({ to }) => `transfer of leadership to ${to}`,
 });
 
-/** Splits a group so that a new group begins at the shard `at`. Succeeds at once if one begins there already. */
+/**
+ * Splits a group so that a new group begins at the shard `at`. Succeeds at once if one begins there already.
+ */
 export interface SplitGroup extends RequestOf<typeof splitGroup> {}
 const splitGroup = adminRequest({
   type: 61,
@@ -203,8 +214,9 @@ const splitGroup = adminRequest({
 });
 
 /**
- * Sets the number of voters of every group, or with `dryRun` only checks it. The answer has a line for each warning about the change. It
- * comes when the system group has committed the number; the replicas follow afterwards.
+ * Sets the number of voters of every group, or with `dryRun` only checks it. The answer has a line for each
+ * warning about the change. It comes when the system group has committed the number; the replicas follow
+ * afterwards.
  */
 export interface SetReplicas extends RequestOf<typeof setReplicas> {}
 const setReplicas = adminRequest({
@@ -217,7 +229,10 @@ const setReplicas = adminRequest({
   describe: ({ dryRun, replicas }) => `${dryRun ? "dry run of a " : ""}change to ${replicas} replicas`,
 });
 
-/** Turns the automatic splits of Raft groups on or off. The answer comes when the system group has committed the setting. */
+/**
+ * Turns the automatic splits of Raft groups on or off. The answer comes when the system group has committed
+ * the setting.
+ */
 export interface SetAutoSplit extends RequestOf<typeof setAutoSplit> {}
 const setAutoSplit = adminRequest({
   type: 46,

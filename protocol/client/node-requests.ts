@@ -17,7 +17,10 @@ export interface TopologyRequest {
   readonly known: number | undefined;
   /** Send the topology again whenever it changes, under this request's id, until the connection ends. */
   readonly subscribe: boolean;
-  /** Whether the node forwards this connection's later requests to their leaders instead of redirecting them. Absent: no change. */
+  /**
+   * Whether the node forwards this connection's later requests to their leaders instead of redirecting them.
+   * Absent: no change.
+   */
   readonly forward?: boolean;
 }
 
@@ -58,7 +61,10 @@ const status = adminRequest({
   describe: ({ scope }) => `status of the ${scope}`,
 });
 
-/** Asks for the state of the node's replica of a shard (`undefined`: of the system group) and its last `limit` log entries. */
+/**
+ * Asks for the state of the node's replica of a shard (`undefined`: of the system group) and its last `limit`
+ * log entries.
+ */
 export interface GroupLogRequest extends RequestOf<typeof groupLog> {}
 const groupLog = adminRequest({
   type: 37,
@@ -97,15 +103,18 @@ const CLIENTS_SUBJECTS = [
 ] as const;
 
 /**
- * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the message `content` to the
- * subscribers of the channel `name`; the answer is their number. `channels`, `shardChannels` and `patterns` return what clients have
- * subscribed to, as far as the glob `name` matches it: a CBOR array of each name and its number of subscribers. `commands` returns the
- * commands that clients have sent since the same question before, as lines of MONITOR. It waits until there are some, for a second at
- * most. `name` identifies the monitor; `content` has its options (`command-list.ts`). `keyEvents` does the same for what happens to
- * keys, and `invalidate` passes invalidations to the connection `name`; `README.md` has the details. `listClients` returns the lines of CLIENT LIST,
- * and `killClients` the number of connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats
- * the blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends that command; `content`
- * is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as JSON.
+ * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the
+ * message `content` to the subscribers of the channel `name`; the answer is their number. `channels`,
+ * `shardChannels` and `patterns` return what clients have subscribed to, as far as the glob `name` matches
+ * it: a CBOR array of each name and its number of subscribers. `commands` returns the commands that clients
+ * have sent since the same question before, as lines of MONITOR. It waits until there are some, for a second
+ * at most. `name` identifies the monitor; `content` has its options (`command-list.ts`). `keyEvents` does the
+ * same for what happens to keys, and `invalidate` passes invalidations to the connection `name`; `README.md`
+ * has the details. `listClients` returns the lines of CLIENT LIST, and `killClients` the number of
+ * connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats the
+ * blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends
+ * that command; `content` is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as
+ * JSON.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({
@@ -122,7 +131,10 @@ const redisClients = adminRequest({
   describe: ({ subject, node }) => `${subject} for the Redis clients of ${node}`,
 });
 
-/** Asks for the receiver's request `history` or its `busiest` keys and commands, as JSON. It lists only keys that `user` may see. */
+/**
+ * Asks for the receiver's request `history` or its `busiest` keys and commands, as JSON. It lists only keys
+ * that `user` may see.
+ */
 export interface Activity extends RequestOf<typeof activity> {}
 const activity = adminRequest({
   type: 45,

@@ -1,4 +1,7 @@
-/** The requests that the coordinator sends to the leaders of the groups that take part in a batch. `README.md` describes the bytes. */
+/**
+ * The requests that the coordinator sends to the leaders of the groups that take part in a batch. `README.md`
+ * describes the bytes.
+ */
 
 import type { ShardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
@@ -47,7 +50,10 @@ export function isKeyNeed(need: Need): need is KeyNeed {
   return need.kind === "key" || need.kind === "head";
 }
 
-/** What a shard returns for a `Need` of the same kind. The result of a `head` is a `key` unless the key holds a string. */
+/**
+ * What a shard returns for a `Need` of the same kind. The result of a `head` is a `key` unless the key holds
+ * a string.
+ */
 export type Found = ValueOf<typeof FOUND>;
 export const FOUND = unionOf("the result", {
   key: {
@@ -68,13 +74,16 @@ export const FOUND = unionOf("the result", {
     more: BOOL,
   },
   head: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
-  /** Precedes the result for a key of a keyspace with a size limit: how many bytes a batch may add in its group. 0: it is full; 1: see `NO_ROOM_YET`. */
+  /**
+   * Precedes the result for a key of a keyspace with a size limit: how many bytes a batch may add in its
+   * group. 0: it is full; 1: see `NO_ROOM_YET`.
+   */
   room: { bytes: UINT },
 });
 
 /**
- * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found` for each of the first needs.
- * That is null if the shard belongs to another group or refuses the batch.
+ * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found`
+ * for each of the first needs. That is null if the shard belongs to another group or refuses the batch.
  */
 export interface LockKeys {
   readonly kind: "lockKeys";
@@ -92,7 +101,10 @@ const lockKeys: AdminKind<LockKeys, 93, "participant"> = adminRequest({
   describe: ({ shard }) => `lock of keys in the group of shard ${shard}`,
 });
 
-/** Like `lockKeys`, but a linearizable read that takes no locks. In the response, the group's revision follows its log time. */
+/**
+ * Like `lockKeys`, but a linearizable read that takes no locks. In the response, the group's revision follows
+ * its log time.
+ */
 export interface ReadKeys extends Pick<LockKeys, "shard" | "needs"> {
   readonly kind: "readKeys";
 }
@@ -108,7 +120,10 @@ const readKeys: Omit<AdminKind<ReadKeys, 95, "participant">, "access"> & { reado
   access: "read",
 };
 
-/** What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may begin another. */
+/**
+ * What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may
+ * begin another.
+ */
 export interface KeyWait extends ValueOf<typeof KEY_WAIT> {}
 const KEY_WAIT = tupleOf({
   ...PLACE,
@@ -119,7 +134,10 @@ const KEY_WAIT = tupleOf({
   wait: orNil(tupleOf({ timeoutMs: UINT, queue: orNil(BYTES) })),
 });
 
-/** Applies the mutations of a batch in `shards`, and releases their locks. The response is a value that lists the shards of this group. */
+/**
+ * Applies the mutations of a batch in `shards`, and releases their locks. The response is a value that lists
+ * the shards of this group.
+ */
 export interface FinishBatch extends RequestOf<typeof finishBatch> {}
 const finishBatch = adminRequest({
   type: 94,

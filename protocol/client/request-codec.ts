@@ -1,8 +1,9 @@
 /**
  * Requests as frames. `README.md` has every body as a table, `request-kinds.ts` writes and reads the bodies.
  *
- * A body is one CBOR array of exactly the items that its table lists. A malformed body is answered with an error and the
- * connection goes on: unlike a malformed frame, it leaves no doubt about where the next frame begins.
+ * A body is one CBOR array of exactly the items that its table lists. A malformed body is answered with an
+ * error and the connection goes on: unlike a malformed frame, it leaves no doubt about where the next frame
+ * begins.
  */
 
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -24,8 +25,8 @@ import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coor
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
- * Writes a request as a frame. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if it is outside of the limits, and writes nothing
- * then.
+ * Writes a request as a frame. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if it is outside of the
+ * limits, and writes nothing then.
  */
 export function encodeRequest(
   writer: ByteWriter,
@@ -52,7 +53,8 @@ export function encodeRequest(
     }
     if (clock !== undefined) writer.uint(clock);
     if (limit !== undefined) writer.uint(limit);
-    // The frame has its length field now and no checksum yet. Both have four bytes, and the length counts only the second.
+    // The frame has its length field now and no checksum yet. Both have four bytes, and the length counts
+    // only the second.
     const length = writer.length - mark;
     if (length > CLIENT_FRAME_BYTES_MAX) {
       throw new ProtocolError(
@@ -73,8 +75,8 @@ export function decodeRequest(frame: Frame): ClientRequest {
 }
 
 /**
- * The request that another node has forwarded, with its caller. Its byte strings may be views of the frame's body. Throws `ProtocolError` (BAD_REQUEST,
- * TOO_LARGE): the answer to the frame's request id.
+ * The request that another node has forwarded, with its caller. Its byte strings may be views of the frame's
+ * body. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE): the answer to the frame's request id.
  */
 export function decodeForwarded(frame: Frame): ClientRequest {
   return decode(frame, (frame.flags & FLAG_CALLER) !== 0);

@@ -1,4 +1,7 @@
-/** The fields that several request bodies have in common, as CBOR items. `request-kinds.ts` puts the bodies together. */
+/**
+ * The fields that several request bodies have in common, as CBOR items. `request-kinds.ts` puts the bodies
+ * together.
+ */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
 import { isNodeId, type KeyspaceId, keyspaceId, type NodeId, type ShardId, shardId } from "../ids.ts";
@@ -38,8 +41,9 @@ const EXPIRIES = ["clear", "keep", "after", "at"] as const satisfies readonly Ex
 const DEADLINE_CONDITIONS = ["ifNone", "ifSome", "ifLater", "ifEarlier"] as const;
 
 /**
- * Begins the body of a request on keys: `count` items, one more if the request names a keyspace, and three more if it also says how a
- * leaderless keyspace executes it. The default keyspace is omitted, since most requests are for it. `endKeyBody` ends the body.
+ * Begins the body of a request on keys: `count` items, one more if the request names a keyspace, and three
+ * more if it also says how a leaderless keyspace executes it. The default keyspace is omitted, since most
+ * requests are for it. `endKeyBody` ends the body.
  */
 export function beginKeyBody(writer: ByteWriter, count: number, { keyspace, quorum }: InKeyspace): void {
   const more = keyspace === undefined ? 0 : quorum === undefined ? 1 : 3;
@@ -56,7 +60,10 @@ export function endKeyBody(writer: ByteWriter, { keyspace, quorum }: InKeyspace)
   else writer.bytes(quorum.context);
 }
 
-/** Reads the header of a body of `count` items; returns how many more follow them. Throws `ProtocolError` (BAD_REQUEST). */
+/**
+ * Reads the header of a body of `count` items; returns how many more follow them. Throws `ProtocolError`
+ * (BAD_REQUEST).
+ */
 export function expectKeyBody(reader: CborReader, count: number): number {
   const found = reader.arrayHeader();
   const more = found - count;

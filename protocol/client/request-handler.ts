@@ -2,38 +2,47 @@ import type { ErrorName } from "../errors.ts";
 import type { ClientRequest, ClientResponse, Get } from "../messages.ts";
 
 /**
- * Receives the answers to requests. There is one for each connection, so that a request needs no closure. The response and its
- * bytes are borrowed during the call. Each request is answered exactly once, unless its connection closes first.
+ * Receives the answers to requests. There is one for each connection, so that a request needs no closure. The
+ * response and its bytes are borrowed during the call. Each request is answered exactly once, unless its
+ * connection closes first.
  */
 export interface ReplySink {
   reply(requestId: number, response: ClientResponse): void;
-  /** The sender awaits each write's response before it sends a write that must follow it. So a retry cannot reorder its writes. */
+  /**
+   * The sender awaits each write's response before it sends a write that must follow it. So a retry cannot
+   * reorder its writes.
+   */
   readonly ordersWrites?: boolean;
   /**
-   * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead. `isDelayed`: it has waited for a
-   * leader. Other requests may come from a client that does not wait for responses, but expects its writes to be applied.
+   * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead.
+   * `isDelayed`: it has waited for a leader. Other requests may come from a client that does not wait for
+   * responses, but expects its writes to be applied.
    */
   withdraws?(requestId: number, isDelayed: boolean): boolean;
 }
 
 /**
- * Executes requests. The caller must not change a request's bytes before the answer. Answers come in any order, during the call or
- * in a later turn of the event loop.
+ * Executes requests. The caller must not change a request's bytes before the answer. Answers come in any
+ * order, during the call or in a later turn of the event loop.
  */
 export interface RequestHandler {
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void;
   /**
-   * The answer to a linearizable read of the default keyspace, if it is at hand. Borrowed until the next call. `undefined`, or no such
-   * method: use `execute`.
+   * The answer to a linearizable read of the default keyspace, if it is at hand. Borrowed until the next
+   * call. `undefined`, or no such method: use `execute`.
    */
   answerAtOnce?(request: Get): ClientResponse | undefined;
-  /** Counts an error that a client receives. Connections report errors, so that successful requests cost nothing. */
+  /**
+   * Counts an error that a client receives. Connections report errors, so that successful requests cost
+   * nothing.
+   */
   countError?(error: ErrorName): void;
 }
 
 /**
- * What a node does with a request that another node must execute. `forward`: it sends the request there (Redis clients), and waits
- * while there is no leader. `redirect`: it answers NOT_LEADER and names the leader (binary protocol, and requests that were already
- * forwarded). `relay`: it passes the request on if it knows a leader, for a node that does not reach one.
+ * What a node does with a request that another node must execute. `forward`: it sends the request there
+ * (Redis clients), and waits while there is no leader. `redirect`: it answers NOT_LEADER and names the leader
+ * (binary protocol, and requests that were already forwarded). `relay`: it passes the request on if it knows
+ * a leader, for a node that does not reach one.
  */
 export type Routing = "forward" | "redirect" | "relay";

@@ -10,8 +10,9 @@ export interface RequestKind<Request> {
   /** `write`: goes through a shard's log, so its outcome is unknown when no answer comes. */
   readonly access: "write" | "read" | "admin";
   /**
-   * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a `scan`, one shard or all;
-   * the leader of its `shard` as a `participant` of a transaction; the change `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
+   * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a
+   * `scan`, one shard or all; the leader of its `shard` as a `participant` of a transaction; the change
+   * `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
    */
   readonly target:
     | "key"
@@ -26,24 +27,35 @@ export interface RequestKind<Request> {
     | "backup";
   /** Whether a client may send it again when no answer came: always, or only with the same session stamp. */
   readonly retry: Request extends { readonly stamp: SessionStamp } ? "withSession" : "always";
-  /** Whether an administrative request changes the cluster. Like that of a write, its outcome is unknown when no answer comes. */
+  /**
+   * Whether an administrative request changes the cluster. Like that of a write, its outcome is unknown when
+   * no answer comes.
+   */
   changesCluster?(request: Request): boolean;
   /** `false`: a node serves it before it knows of any shards. */
   readonly needsShards: boolean;
   /**
-   * For kinds that came after the first release: nodes refuse the request until the cluster has this feature, so that no older node
-   * meets it.
+   * For kinds that came after the first release: nodes refuse the request until the cluster has this feature,
+   * so that no older node meets it.
    */
   readonly feature?: FeatureName;
   /** Nodes that do not support this feature never get the request, whatever the level of the cluster. */
   readonly receiverFeature?: FeatureName;
   /** The same as `feature`, for a request of an older kind that says something new. */
   featureFor?(request: Request): FeatureName | undefined;
-  /** The fields that hold bytes: they are what a waiting request keeps in memory. A batch has them in its entries. */
+  /**
+   * The fields that hold bytes: they are what a waiting request keeps in memory. A batch has them in its
+   * entries.
+   */
   readonly byteFields: ByteFields<Request>;
-  /** Writes the body. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if the request is outside of the limits. */
+  /**
+   * Writes the body. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if the request is outside of the limits.
+   */
   encode(writer: ByteWriter, request: Request): void;
-  /** Reads the body. Byte strings may be views of the reader's buffer. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST). */
+  /**
+   * Reads the body. Byte strings may be views of the reader's buffer. Throws `ProtocolError` (TOO_LARGE,
+   * BAD_REQUEST).
+   */
   decode(reader: CborReader): Request;
   /** The request in a few words, for error messages. Default: its kind, and its key if it has one. */
   describe?(request: Request): string;

@@ -1,6 +1,6 @@
 /**
- * Every kind of request, described once: its number on the wire, its body, and what routers, forwarders and clients have to know
- * about it. `docs/internals/adding-a-feature.md` explains how to add a kind.
+ * Every kind of request, described once: its number on the wire, its body, and what routers, forwarders and
+ * clients have to know about it. `docs/internals/adding-a-feature.md` explains how to add a kind.
  */
 
 import type { FeatureName } from "../features.ts";

@@ -16,8 +16,8 @@ const ITEM_BYTES = 64;
 const PINNED_TIMES_MAX = 2;
 
 /**
- * About how many bytes a request takes. Its keys and values are usually views of a buffer that arrived with other requests
- * in it, so the request may keep much more than that in memory; `unpinned` prevents it.
+ * About how many bytes a request takes. Its keys and values are usually views of a buffer that arrived with
+ * other requests in it, so the request may keep much more than that in memory; `unpinned` prevents it.
  */
 export function bytesOfRequest(request: ClientRequest): number {
   let bytes = REQUEST_BYTES;
@@ -38,8 +38,8 @@ export function bytesOfRequest(request: ClientRequest): number {
 }
 
 /**
- * The request itself, or an equal one with its own copy of the bytes if the request keeps a much larger buffer in memory. For
- * requests that wait longer than the others that arrived with them.
+ * The request itself, or an equal one with its own copy of the bytes if the request keeps a much larger
+ * buffer in memory. For requests that wait longer than the others that arrived with them.
  */
 export function unpinned<Request extends ClientRequest>(request: Request): Request {
   // The connection holds the arguments of a local pipeline anyway.

@@ -59,7 +59,10 @@ export function encodeResponse(writer: ByteWriter, response: ClientResponse, req
   endFrame(writer, mark);
 }
 
-/** The response that a frame carries. Its byte strings may be views of the frame's body. Throws `ProtocolError` (BAD_REQUEST). */
+/**
+ * The response that a frame carries. Its byte strings may be views of the frame's body. Throws
+ * `ProtocolError` (BAD_REQUEST).
+ */
 export function decodeResponse(frame: Frame): ClientResponse {
   const { body } = frame;
   switch (frame.type) {

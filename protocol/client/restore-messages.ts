@@ -1,4 +1,7 @@
-/** The requests with which `flotilla restore` fills an empty cluster. `docs/internals/decisions/restore.md` explains their order. */
+/**
+ * The requests with which `flotilla restore` fills an empty cluster. `docs/internals/decisions/restore.md`
+ * explains their order.
+ */
 
 import { errorResponse } from "../errors.ts";
 import type { ShardId } from "../ids.ts";
@@ -13,7 +16,10 @@ export const RESTORE_PHASES = ["check", "begin", "add", "replay", "readPages", "
 /** Changes the restoring state of the cluster. */
 export interface ChangeRestore {
   readonly kind: "changeRestore";
-  /** `check` changes nothing, and fails if `begin` would. `begin` replaces a running restore, and returns the new epoch. */
+  /**
+   * `check` changes nothing, and fails if `begin` would. `begin` replaces a running restore, and returns the
+   * new epoch.
+   */
   readonly action: (typeof RESTORE_CHANGES)[number];
   /** A random number that identifies one run of the command. With `abandon`, 0 stands for any. */
   readonly token: number;
@@ -46,11 +52,12 @@ export interface RestoreData extends InKeyspace {
   /** The response to the `begin` of `changeRestore`. */
   readonly epoch: number;
   /**
-   * - `check`, `begin`: fail if the group has keys, and return the end of its range of shards. `begin` closes the group to clients, deletes
-   *   what an earlier restore wrote, and raises the revision above `position`.
-   * - `add`, `replay`: `data` holds mutations, and `position` counts the group's earlier ones. They return how many the group has now, and
-   *   the client sends the rest again. With `add`, all keys are new.
-   * - `readPages`: `data` holds a `copyPages` mutation. Returns `putPage` mutations with the same effect, from the page `position` on.
+   * - `check`, `begin`: fail if the group has keys, and return the end of its range of shards. `begin` closes
+   *   the group to clients, deletes what an earlier restore wrote, and raises the revision above `position`.
+   * - `add`, `replay`: `data` holds mutations, and `position` counts the group's earlier ones. They return
+   *   how many the group has now, and the client sends the rest again. With `add`, all keys are new.
+   * - `readPages`: `data` holds a `copyPages` mutation. Returns `putPage` mutations with the same effect,
+   *   from the page `position` on.
    * - `merge`: `data` holds keys and records of a leaderless keyspace.
    */
   readonly step: (typeof RESTORE_PHASES)[number];

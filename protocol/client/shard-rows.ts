@@ -1,4 +1,7 @@
-/** Status messages have one row per shard, as clients before 0.3.0 expect. The rows of one Raft group repeat its state. */
+/**
+ * Status messages have one row per shard, as clients before 0.3.0 expect. The rows of one Raft group repeat
+ * its state.
+ */
 
 import { type ShardRange, shardRange, shardsIn, widthOf } from "../shard-range.ts";
 

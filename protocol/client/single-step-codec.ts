@@ -1,6 +1,6 @@
 /**
- * The single-step form of `call` and `query`, from version 0.2.0. `README.md` specifies it. `src/routing/single-step-sender.ts` sends it,
- * and `src/redis/runner/single-step.ts` executes it.
+ * The single-step form of `call` and `query`, from version 0.2.0. `README.md` specifies it.
+ * `src/routing/single-step-sender.ts` sends it, and `src/redis/runner/single-step.ts` executes it.
  */
 
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";

@@ -1,4 +1,7 @@
-/** What nodes report about themselves, their shards and the cluster. Each part precedes the messages that contain it. */
+/**
+ * What nodes report about themselves, their shards and the cluster. Each part precedes the messages that
+ * contain it.
+ */
 
 import { type ShardId, shardId } from "../ids.ts";
 import { SHARDS_MAX } from "../limits.ts";
@@ -36,7 +39,10 @@ const shardStatus = {
   lastIndex: number,
   commitIndex: number,
   appliedIndex: number,
-  /** The term of the last entry, and the latest time of an applied one in milliseconds since the epoch. The first release does not send them. */
+  /**
+   * The term of the last entry, and the latest time of an applied one in milliseconds since the epoch. The
+   * first release does not send them.
+   */
   lastTerm: optional(number),
   logTimeMs: optional(number),
   /** The members, according to the replica's log. `outgoing`: the voters that are being replaced. */
@@ -79,7 +85,10 @@ const accessStatus = {
   requires: optional(list(text)),
   /** Missing before 0.4.0. */
   risks: optional(list(record<AccessRisk>(accessRisk))),
-  /** The connected members that have not proven their identity. Missing if the node has neither a certificate nor a secret, and before 0.5.0. */
+  /**
+   * The connected members that have not proven their identity. Missing if the node has neither a certificate
+   * nor a secret, and before 0.5.0.
+   */
   unproven: optional(list(node)),
 };
 
@@ -97,14 +106,20 @@ export interface LeaderlessStatus extends RecordOf<typeof leaderlessStatus> {}
 const leaderlessStatus = {
   /** How many records wait for which nodes, up to a limit. */
   hints: list(record({ node, records: number })),
-  /** When the last repair that reached all replicas began, of the shard where that is longest ago; `null`: a shard had none yet. */
+  /**
+   * When the last repair that reached all replicas began, of the shard where that is longest ago; `null`: a
+   * shard had none yet.
+   */
   repairedAtMs: nullable(number),
 };
 
 /** The wall clock of a node. */
 export interface ClockStatus extends RecordOf<typeof clockStatus> {}
 const clockStatus = {
-  /** How far it is ahead of the time that the nodes agree on; negative: behind. `null`: no other node's clock is known. */
+  /**
+   * How far it is ahead of the time that the nodes agree on; negative: behind. `null`: no other node's clock
+   * is known.
+   */
   aheadMs: nullable(number),
   /** Whether it is so far off that the node uses the others' time instead. */
   isWrong: boolean,
@@ -113,8 +128,8 @@ const clockStatus = {
 };
 
 /**
- * A kind of queue; of several queues of a kind, the fullest. When it is full, the node refuses work, drops it or closes
- * connections.
+ * A kind of queue; of several queues of a kind, the fullest. When it is full, the node refuses work, drops it
+ * or closes connections.
  */
 export interface QueueStatus extends RecordOf<typeof queueStatus> {}
 const queueStatus = { name: text, unit: oneOf("bytes", "requests"), used: number, max: number };
@@ -141,7 +156,10 @@ const requestStatus = {
   connections: number,
   /** Requests that were answered with NOT_LEADER. */
   redirected: number,
-  /** The errors that this node's clients received, wherever they arose, except redirections. Missing before 0.3.0. */
+  /**
+   * The errors that this node's clients received, wherever they arose, except redirections. Missing before
+   * 0.3.0.
+   */
   clientErrors: optional(number),
   /** Requests a second over the last full second. */
   perSecond: number,
@@ -179,8 +197,8 @@ const storageStatus = {
   historyMs: optional(number),
   compactions: number,
   /**
-   * How long syncs of the log took, whether the disk is too slow for the node to lead, and how often it became too slow since the
-   * start.
+   * How long syncs of the log took, whether the disk is too slow for the node to lead, and how often it
+   * became too slow since the start.
    */
   syncMs: nullable(record<LatencyStatus>(latencyStatus)),
   slowDisk: boolean,
@@ -224,7 +242,10 @@ const coordinatorStatus = {
   awaited: list(record({ shard: number, ageMs: number })),
 };
 
-/** The locks in one replica. `shard`: the first one of its group. `ageMs`: that of the oldest lock. `waiting`: the requests that wait for them. */
+/**
+ * The locks in one replica. `shard`: the first one of its group. `ageMs`: that of the oldest lock. `waiting`:
+ * the requests that wait for them.
+ */
 export interface LockStatus extends RecordOf<typeof lockStatus> {}
 const lockStatus = { shard: number, count: number, ageMs: number, waiting: number };
 
@@ -242,7 +263,10 @@ const nodeStatus = {
   id: node,
   address: text,
   version: text,
-  /** The cluster's feature level, as the node knows it. The first release does not send it, and knows only level 1. */
+  /**
+   * The cluster's feature level, as the node knows it. The first release does not send it, and knows only
+   * level 1.
+   */
   featureLevel: optional(number),
   clusterId: text,
   uptimeMs: number,
@@ -251,7 +275,10 @@ const nodeStatus = {
   isRestoring: optional(boolean),
   /** Present while an unfinished `import --follow` keeps the node from deleting expired keys. */
   holdsExpiredKeys: optional(boolean),
-  /** Present while such an import has marks in a group that the node leads. `idleMs`: the time since it last wrote one. */
+  /**
+   * Present while such an import has marks in a group that the node leads. `idleMs`: the time since it last
+   * wrote one.
+   */
   import: optional(
     record<{ readonly isReadOnly: boolean; readonly idleMs: number }>({
       isReadOnly: boolean,
@@ -296,13 +323,19 @@ const splittingStatus = {
   isPinned: boolean,
   /** `false` after `auto-split off`. Missing before 0.5.0. */
   autoSplit: optional(boolean),
-  /** `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`, `turnedOff`, `memberDown`, `splitting`. */
+  /**
+   * `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`,
+   * `turnedOff`, `memberDown`, `splitting`.
+   */
   reason: text,
   /** The same for people, as lines of text. */
   explanation: list(text),
 };
 
-/** What the cluster can lose. A node counts as failed while the leaders do not hear from it, or while its replicas are far behind. */
+/**
+ * What the cluster can lose. A node counts as failed while the leaders do not hear from it, or while its
+ * replicas are far behind.
+ */
 export interface Redundancy extends RecordOf<typeof redundancy> {}
 const redundancy = {
   /** The number of voters that each shard should have: `--replicas`. */
@@ -313,7 +346,9 @@ const redundancy = {
   missingInGroups: optional(number),
   /** How many more nodes may fail, whichever they are, until something is not served. */
   toleratedFailures: number,
-  /** How many more nodes may lose their disks, whichever they are, until an acknowledged write may be lost. */
+  /**
+   * How many more nodes may lose their disks, whichever they are, until an acknowledged write may be lost.
+   */
   toleratedLosses: number,
 };
 
@@ -343,8 +378,8 @@ export interface ClusterStatus extends RecordOf<typeof clusterStatus> {}
 const clusterStatus = {
   clusterId: text,
   /**
-   * All members. `state` and `load` come from the answering node's gossip. `status` comes from the member itself; if it is `null`,
-   * the member is down or did not answer in time, and `error` says which.
+   * All members. `state` and `load` come from the answering node's gossip. `status` comes from the member
+   * itself; if it is `null`, the member is down or did not answer in time, and `error` says which.
    */
   nodes: list(
     record({
@@ -401,7 +436,10 @@ const clusterStatus = {
   featureLevel: optional(number),
   /** Whether the cluster requires authentication and TLS. Missing before 0.3.0. */
   requirements: optional(requirementsSchema),
-  /** The latest time that a complete backup covers, in milliseconds since the epoch. Missing: none was recorded. */
+  /**
+   * The latest time that a complete backup covers, in milliseconds since the epoch. Missing: none was
+   * recorded.
+   */
   backupMs: optional(number),
   /** How many nodes were ever removed from the cluster. Missing if none were, and before 0.3.0. */
   removedNodes: optional(number),
@@ -455,7 +493,10 @@ const keyExplanation = {
       /** Of a table: its level and its file number. */
       level: nullable(number),
       table: nullable(number),
-      /** `value`, `deleted`, `range deleted`, `expired`, `nothing`, or `filtered`: the bloom filter excluded the key. */
+      /**
+       * `value`, `deleted`, `range deleted`, `expired`, `nothing`, or `filtered`: the bloom filter excluded
+       * the key.
+       */
       verdict: text,
     }),
   ),

@@ -39,7 +39,9 @@ const shardPlace = {
   term: number,
   /** The nodes that hold its data, the leader included; sorted. */
   replicas: list(node),
-  /** The nodes that should have a learner; sorted. Those among `replicas` serve stale reads and never lead. */
+  /**
+   * The nodes that should have a learner; sorted. Those among `replicas` serve stale reads and never lead.
+   */
   copies: list(node),
 };
 
@@ -47,7 +49,9 @@ export interface Topology extends RecordOf<typeof topology> {}
 const topology = {
   /** The first shard of each Raft group, in ascending order. Missing: each shard has its own group. */
   groups: optional(list(whole(0, SHARDS_MAX - 1))),
-  /** The version of the nodes and replica sets. It grows with each change of them, but not with a new leader. */
+  /**
+   * The version of the nodes and replica sets. It grows with each change of them, but not with a new leader.
+   */
   version: number,
   /** A digest of everything else, leaders included: equal numbers mean equal topologies, on any node. */
   view: number,
@@ -57,7 +61,10 @@ const topology = {
   /** The feature level of the cluster. Missing below level 3. */
   featureLevel: optional(number),
   nodes: list(record<TopologyNode>(topologyNode)),
-  /** By shard. The number of shards never changes. Shard `s` of `n` holds the slots [s·16384/n, (s+1)·16384/n). */
+  /**
+   * By shard. The number of shards never changes. Shard `s` of `n` holds the slots [s·16384/n,
+   * (s+1)·16384/n).
+   */
   shards: list(record<ShardPlace>(shardPlace)),
 };
 export const topologySchema = record<Topology>(topology);
@@ -73,7 +80,10 @@ const joinedCluster = {
   nodes: list(record({ id: node, address: text })),
   /** The requirements that the new member inherits. Missing before 0.3.0. */
   requires: optional(list(text)),
-  /** For the operator: whether the cluster will split, and whether the new member gets replicas. Missing before 0.4.0. */
+  /**
+   * For the operator: whether the cluster will split, and whether the new member gets replicas. Missing
+   * before 0.4.0.
+   */
   explanation: optional(text),
 };
 export const joinedSchema = record<JoinedCluster>(joinedCluster);

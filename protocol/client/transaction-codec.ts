@@ -1,4 +1,7 @@
-/** The bytes of a transaction and of its result. The result travels as a value, so that sessions store it like any other reply. */
+/**
+ * The bytes of a transaction and of its result. The result travels as a value, so that sessions store it like
+ * any other reply.
+ */
 
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";

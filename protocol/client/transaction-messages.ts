@@ -1,4 +1,7 @@
-/** A request that compares keys, and then runs one of two lists of operations. `transaction-codec.ts` has its bytes. */
+/**
+ * A request that compares keys, and then runs one of two lists of operations. `transaction-codec.ts` has its
+ * bytes.
+ */
 
 import { ProtocolError } from "../errors.ts";
 import { TRANSACTION_ITEMS_MAX } from "../limits.ts";
@@ -40,7 +43,10 @@ export type KeyOperation =
 export interface TransactionResult {
   /** Whether all comparisons held, so that `success` ran instead of `failure`. */
   readonly succeeded: boolean;
-  /** The revision of the transaction's writes; 0 if it changed nothing, or if its keys belong to several groups. */
+  /**
+   * The revision of the transaction's writes; 0 if it changed nothing, or if its keys belong to several
+   * groups.
+   */
   readonly revision: number;
   /** One for each operation of the list that ran. */
   readonly results: readonly OperationResult[];

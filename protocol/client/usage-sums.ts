@@ -2,7 +2,10 @@ import type { ClusterStatus } from "../messages.ts";
 import type { KeyspaceUsage } from "./keyspace-usage.ts";
 import { rangeOf } from "./shard-rows.ts";
 
-/** Adds up what the nodes report. While the leader of a group is missing among them, or counted twice, the sizes are estimates. */
+/**
+ * Adds up what the nodes report. While the leader of a group is missing among them, or counted twice, the
+ * sizes are estimates.
+ */
 export function sumUsage({ nodes, shards }: ClusterStatus): readonly KeyspaceUsage[] {
   const reports = nodes
     .flatMap(({ status }) => status?.keyspaces ?? [])

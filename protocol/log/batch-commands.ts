@@ -1,6 +1,7 @@
 /**
  * The log commands of transactions across groups. The coordinator runs such transactions in batches
- * (`docs/internals/decisions/transactions-across-groups.md`). `docs/internals/formats/raft-log.md` describes the bytes.
+ * (`docs/internals/decisions/transactions-across-groups.md`). `docs/internals/formats/raft-log.md` describes
+ * the bytes.
  */
 
 import { xxh32Of } from "../../src/lib/hash.ts";
@@ -28,13 +29,20 @@ export interface BatchId {
 
 export const BATCH_ID: Item<BatchId> = tupleOf({ generation: UINT, number: UINT });
 export const SHARD_LIST = listOf(SHARD, SHARDS_MAX, "shards");
-/** A lock request and a batch of the coordinator are limited by their size, which allows fewer items than this. */
+/**
+ * A lock request and a batch of the coordinator are limited by their size, which allows fewer items than
+ * this.
+ */
 export const ITEMS_MAX = 1 << 24;
 
-/** The coordinator numbers its runs, and so its collections, from here on. No group reaches such a revision. */
+/**
+ * The coordinator numbers its runs, and so its collections, from here on. No group reaches such a revision.
+ */
 export const BATCH_REVISIONS = 2 ** 52;
 
-/** The revision from which the id of a collection was taken: one of its own group, or of the coordinator's. */
+/**
+ * The revision from which the id of a collection was taken: one of its own group, or of the coordinator's.
+ */
 export function revisionOfId(id: number): number {
   return id % BATCH_REVISIONS;
 }
@@ -57,13 +65,17 @@ const BATCH_COMMAND = unionOf("the command of a batch", {
   commitTime: { timeMs: UINT, isStrict: BOOL },
 
   // In the log of the coordinator's group.
-  /** The group was recovered from a replica that may know nothing of the locks in other groups, so a coordinator must start. */
+  /**
+   * The group was recovered from a replica that may know nothing of the locks in other groups, so a
+   * coordinator must start.
+   */
   recover: {},
   /** Begins a generation. */
   start: {},
   /**
-   * Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. `isStrict`: a step has written to several
-   * shards, and version 0.3.0 would have refused it instead of dividing it, as it does with MSET.
+   * Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. `isStrict`:
+   * a step has written to several shards, and version 0.3.0 would have refused it instead of dividing it, as
+   * it does with MSET.
    */
   commit: { id: BATCH_ID, shards: SHARD_LIST, mutations: BYTES, isStrict: BOOL },
   /** All participants have finished these batches. */
@@ -88,7 +100,10 @@ export function compareBatchIds(a: BatchId, b: BatchId): number {
   return a.generation - b.generation || a.number - b.number;
 }
 
-/** What a lock stores of its key: 30 bits, which are a small integer in every engine. A collision only makes another key wait. */
+/**
+ * What a lock stores of its key: 30 bits, which are a small integer in every engine. A collision only makes
+ * another key wait.
+ */
 export function lockHashOf(key: Uint8Array): number {
   return xxh32Of(key, 0, key.length) >>> 2;
 }

@@ -1,4 +1,7 @@
-/** The commands of a call as bytes: a CBOR sequence with an array of byte strings for each command, its name first. */
+/**
+ * The commands of a call as bytes: a CBOR sequence with an array of byte strings for each command, its name
+ * first.
+ */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 
 export function appendCommand(writer: ByteWriter, args: readonly Uint8Array[]): void {

@@ -1,6 +1,7 @@
 /**
- * The log record of feature level 3: what one request did when the leader executed it. Replicas apply a record without knowing its
- * commands, and never refuse it. `docs/internals/formats/raft-log.md` describes the bytes.
+ * The log record of feature level 3: what one request did when the leader executed it. Replicas apply a
+ * record without knowing its commands, and never refuse it. `docs/internals/formats/raft-log.md` describes
+ * the bytes.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeShard, decodeStamp, encodeStamp, expectItems } from "../client/request-fields.ts";

@@ -1,4 +1,7 @@
-/** The log command of feature level 2 for Redis commands that the leader has executed. `effects.ts` replaces it at level 3. */
+/**
+ * The log command of feature level 2 for Redis commands that the leader has executed. `effects.ts` replaces
+ * it at level 3.
+ */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import {
   beginKeyBody,
@@ -14,8 +17,9 @@ export interface LegacyEffects extends InKeyspace {
   readonly kind: "legacyEffects";
   readonly stamp: SessionStamp;
   /**
-   * How many earlier commands of the same entry are not executed, for example because they are retries. If a replica counts another
-   * number, the leader has seen writes that did not happen, and the replica rejects the effects.
+   * How many earlier commands of the same entry are not executed, for example because they are retries. If a
+   * replica counts another number, the leader has seen writes that did not happen, and the replica rejects
+   * the effects.
    */
   readonly skipped: number;
   /** Whether all keys of the keyspace are deleted first. */

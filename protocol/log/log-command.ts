@@ -1,13 +1,14 @@
 /**
- * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`, `split`, `restore`, and those of
- * transactions across groups (`batch-commands.ts`). Below feature level 3 the log holds
- * writes as clients sent them, and `legacy-effects.ts`, instead of records.
+ * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`,
+ * `split`, `restore`, and those of transactions across groups (`batch-commands.ts`). Below feature level 3
+ * the log holds writes as clients sent them, and `legacy-effects.ts`, instead of records.
  *
- * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and its body. So
- * commands back to back are a CBOR sequence (RFC 8742): `decodeLogCommand` reads one after the other until nothing remains.
+ * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and
+ * its body. So commands back to back are a CBOR sequence (RFC 8742): `decodeLogCommand` reads one after the
+ * other until nothing remains.
  *
- * Between them may be a note that the following ones need a feature level. A node that does not support it stops there, and its message
- * names the version that it needs.
+ * Between them may be a note that the following ones need a feature level. A node that does not support it
+ * stops there, and its message names the version that it needs.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
@@ -21,8 +22,8 @@ import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 
 /**
- * Tells a shard which keyspaces exist after the drop number `drops`: of those below `next`, only the `live` ones. The shard
- * deletes all keys of the others. Nodes propose it themselves; no client can send it.
+ * Tells a shard which keyspaces exist after the drop number `drops`: of those below `next`, only the `live`
+ * ones. The shard deletes all keys of the others. Nodes propose it themselves; no client can send it.
  */
 export interface KeepKeyspaces {
   readonly kind: "keepKeyspaces";
@@ -43,11 +44,16 @@ export interface Pin {
 export interface Split {
   readonly kind: "split";
   readonly at: ShardId;
-  /** Deletes these shards instead. A group that was recovered from an outdated replica does that if its child still exists. */
+  /**
+   * Deletes these shards instead. A group that was recovered from an outdated replica does that if its child
+   * still exists.
+   */
   readonly discardsChild: boolean;
 }
 
-/** `begin` closes the group to clients, and the other steps open it. `begin` and `abandon` delete all keys. */
+/**
+ * `begin` closes the group to clients, and the other steps open it. `begin` and `abandon` delete all keys.
+ */
 export interface RestoreMark {
   readonly kind: "restore";
   readonly step: (typeof RESTORE_PHASES)[number];
@@ -101,7 +107,10 @@ export function encodeRequirement(writer: ByteWriter, { level, since }: FeatureL
   writer.text(since);
 }
 
-/** Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if `command` is outside of the limits; part of it may be written then. */
+/**
+ * Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if `command` is outside of the limits; part of it may be
+ * written then.
+ */
 export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void {
   if (command.kind === "keepKeyspaces") {
     encodeKeepKeyspaces(writer, command);
@@ -147,8 +156,9 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
 }
 
 /**
- * Reads one command from the reader's position and leaves the reader behind it. Byte strings may be views of the reader's
- * buffer. Throws `NewerVersionError` if it needs a feature level that `program` does not support, and `ProtocolError`.
+ * Reads one command from the reader's position and leaves the reader behind it. Byte strings may be views of
+ * the reader's buffer. Throws `NewerVersionError` if it needs a feature level that `program` does not
+ * support, and `ProtocolError`.
  */
 export function decodeLogCommand(reader: CborReader, program: Program = THIS_PROGRAM): LogCommand {
   let type = reader.uint();

@@ -1,4 +1,6 @@
-/** The changes that a record of effects can hold. `docs/internals/formats/raft-log.md` describes the bytes. */
+/**
+ * The changes that a record of effects can hold. `docs/internals/formats/raft-log.md` describes the bytes.
+ */
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKey, decodeShard } from "../client/request-fields.ts";

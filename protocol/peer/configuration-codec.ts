@@ -1,9 +1,12 @@
-/** The members of a Raft group in a log entry: a CBOR array of three arrays of node ids, `[voters, outgoing, learners]`. */
+/**
+ * The members of a Raft group in a log entry: a CBOR array of three arrays of node ids, `[voters, outgoing,
+ * learners]`.
+ */
 import { ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId } from "../ids.ts";
 import type { Configuration } from "./peer-messages.ts";
 
-/** Most ids in one of the lists. */
+/** The maximum number of ids in one of the lists. */
 export const CONFIGURATION_NODES_MAX = 1024;
 
 /** The result is a new array. */

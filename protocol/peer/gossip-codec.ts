@@ -1,6 +1,6 @@
 /**
- * Gossip messages as frames. `README.md` has every body as a table. Facts of a kind are one flat array, whose length gives their
- * number.
+ * Gossip messages as frames. `README.md` has every body as a table. Facts of a kind are one flat array, whose
+ * length gives their number.
  */
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -56,7 +56,10 @@ export function encodeGossip(writer: ByteWriter, message: GossipMessage): void {
   endFrame(writer, mark);
 }
 
-/** The message that a frame carries. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE) if an id or a number is invalid. */
+/**
+ * The message that a frame carries. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE) if an id or a number is
+ * invalid.
+ */
 export function decodeGossip(frame: Frame, from: NodeId, to: NodeId): GossipMessage {
   const { body } = frame;
   if (body.length > GOSSIP_BODY_BYTES_MAX) {

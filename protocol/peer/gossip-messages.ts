@@ -1,16 +1,16 @@
 /**
  * Gossip messages. `gossip-codec.ts` turns them into frames and back; `src/gossip` sends and handles them.
  *
- * There are three kinds of facts, and a newer fact replaces an older one in whatever order they arrive. So nodes that have received
- * the same facts have the same view.
+ * There are three kinds of facts, and a newer fact replaces an older one in whatever order they arrive. So
+ * nodes that have received the same facts have the same view.
  */
 import type { NodeId, ShardId, Term } from "../ids.ts";
 
 /** Of two facts with the same incarnation, the one whose state comes later in this list wins. */
 export const MEMBER_STATES = ["alive", "suspect", "dead", "left"] as const;
 /**
- * `alive`: the node answers; `suspect`: it did not answer a ping, and has some time to refute that; `dead`: it did not refute it;
- * `left`: it announced that it stops.
+ * `alive`: the node answers; `suspect`: it did not answer a ping, and has some time to refute that; `dead`:
+ * it did not refute it; `left`: it announced that it stops.
  */
 export type MemberState = (typeof MEMBER_STATES)[number];
 
@@ -41,7 +41,10 @@ export interface NodeLoad {
   readonly version: string;
 }
 
-/** A node's report of its load. The newer one has the higher incarnation or, with the same incarnation, the higher version. */
+/**
+ * A node's report of its load. The newer one has the higher incarnation or, with the same incarnation, the
+ * higher version.
+ */
 export interface LoadFact {
   readonly node: NodeId;
   readonly incarnation: number;
@@ -80,7 +83,10 @@ export interface GossipAck extends Envelope {
   readonly kind: "ack";
   readonly sequence: number;
 }
-/** Answers a `pingRequest` whose target has not answered. It shows that the silence is not the fault of the sender's network. */
+/**
+ * Answers a `pingRequest` whose target has not answered. It shows that the silence is not the fault of the
+ * sender's network.
+ */
 export interface GossipNack extends Envelope {
   readonly kind: "nack";
   readonly sequence: number;

@@ -1,10 +1,10 @@
 /**
  * Messages between nodes as frames. `README.md` has every body as a table.
  *
- * The Raft messages that a turn of the event loop produced for one peer, of all groups, are sent as one frame: a _bundle_, a CBOR
- * array of arrays with an indefinite length. It omits the sender and the receiver, which the connection implies, and the indexes of
- * entries, which follow from their order. Forwarded requests and their answers use the same connections, with the frame types of
- * clients.
+ * The Raft messages that a turn of the event loop produced for one peer, of all groups, are sent as one
+ * frame: a _bundle_, a CBOR array of arrays with an indefinite length. It omits the sender and the receiver,
+ * which the connection implies, and the indexes of entries, which follow from their order. Forwarded requests
+ * and their answers use the same connections, with the frame types of clients.
  */
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -89,7 +89,10 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
   return challengeSchema(decodeObject(body), "challenge");
 }
 
-/** A flag of pings and bundles: the sender does not want to lead, because its disk is slow or it is about to stop. */
+/**
+ * A flag of pings and bundles: the sender does not want to lead, because its disk is slow or it is about to
+ * stop.
+ */
 export const FLAG_DECLINES = 1;
 
 /** Writes a frame that reports the members of shards. It has no answer. */
@@ -99,7 +102,10 @@ export function encodeReports(writer: ByteWriter, reports: readonly Configuratio
   endFrame(writer, mark);
 }
 
-/** Writes a frame of messages between the replicas of leaderless keyspaces (`src/leaderless/replica-messages.ts`). */
+/**
+ * Writes a frame of messages between the replicas of leaderless keyspaces
+ * (`src/leaderless/replica-messages.ts`).
+ */
 export function encodeReplicaFrame(writer: ByteWriter, body: Uint8Array): void {
   const mark = beginFrame(writer, PEER_TYPES.replicas, 0, 0);
   writer.append(body);
@@ -129,8 +135,8 @@ export function decodePeerPong({ body }: Frame): number | undefined {
 }
 
 /**
- * Begins a bundle. Pass the result to `endBundle`. `header` takes the place of the request id: by it the nodes date each other's
- * messages (`src/peers/message-dates.ts`); 0: the sender does not take part.
+ * Begins a bundle. Pass the result to `endBundle`. `header` takes the place of the request id: by it the
+ * nodes date each other's messages (`src/peers/message-dates.ts`); 0: the sender does not take part.
  */
 export function beginBundle(writer: ByteWriter, flags = 0, header = 0): number {
   const mark = beginFrame(writer, PEER_TYPES.raft, flags, header);
@@ -144,8 +150,8 @@ export function endBundle(writer: ByteWriter, mark: number): void {
 }
 
 /**
- * Adds a message to the bundle. The indexes of its entries must follow `prevIndex` without a gap. `takesAges`: the receiver knows
- * `ageMs`.
+ * Adds a message to the bundle. The indexes of its entries must follow `prevIndex` without a gap.
+ * `takesAges`: the receiver knows `ageMs`.
  */
 export function appendMessage(
   writer: ByteWriter,
@@ -219,8 +225,9 @@ export function appendMessage(
 }
 
 /**
- * Calls `visit` for each message of a bundle, in order. The data of entries are views of the frame's body. Throws `ProtocolError`
- * (BAD_REQUEST) at the first malformed message, when the messages before it have been visited.
+ * Calls `visit` for each message of a bundle, in order. The data of entries are views of the frame's body.
+ * Throws `ProtocolError` (BAD_REQUEST) at the first malformed message, when the messages before it have been
+ * visited.
  */
 export function decodeBundle(
   frame: Frame,

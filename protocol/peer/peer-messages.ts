@@ -1,4 +1,7 @@
-/** Messages between the replicas of a Raft group, and between nodes. `peer-codec.ts` turns them into frames and back. */
+/**
+ * Messages between the replicas of a Raft group, and between nodes. `peer-codec.ts` turns them into frames
+ * and back.
+ */
 import { programSchema } from "../features.ts";
 import type { LogIndex, NodeId, Term } from "../ids.ts";
 import { SHARDS_MAX } from "../limits.ts";
@@ -16,8 +19,9 @@ import {
 } from "../schema.ts";
 
 /**
- * An entry of a Raft log. `noop`: a leader appends it at the start of its term (Raft §8). `commands`: a batch of client commands
- * (`entry-codec.ts`). `config`: the members from here on (`configuration-codec.ts`). `data` never changes.
+ * An entry of a Raft log. `noop`: a leader appends it at the start of its term (Raft §8). `commands`: a batch
+ * of client commands (`entry-codec.ts`). `config`: the members from here on (`configuration-codec.ts`).
+ * `data` never changes.
  */
 export interface Entry {
   readonly index: LogIndex;
@@ -27,9 +31,10 @@ export interface Entry {
 }
 
 /**
- * The members of a group, each list sorted. Learners receive the log but do not vote. `outgoing` is empty, except while a new set
- * of voters replaces the old one: then it is the old set, and decisions need a majority of both (joint consensus, thesis §4.3). A
- * node in `outgoing` may also be a voter or a learner. No voter is a learner.
+ * The members of a group, each list sorted. Learners receive the log but do not vote. `outgoing` is empty,
+ * except while a new set of voters replaces the old one: then it is the old set, and decisions need a
+ * majority of both (joint consensus, thesis §4.3). A node in `outgoing` may also be a voter or a learner. No
+ * voter is a learner.
  */
 export interface Configuration {
   readonly voters: readonly NodeId[];
@@ -37,14 +42,20 @@ export interface Configuration {
   readonly learners: readonly NodeId[];
 }
 
-/** The connection implies `from` and `to`. `term` is the sender's current term, unless the message says otherwise. */
+/**
+ * The connection implies `from` and `to`. `term` is the sender's current term, unless the message says
+ * otherwise.
+ */
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
 }
 
-/** RequestVote (Raft §5.2). With `preVote` it changes nothing, and `term` is the term of the possible election (thesis §9.6). */
+/**
+ * RequestVote (Raft §5.2). With `preVote` it changes nothing, and `term` is the term of the possible election
+ * (thesis §9.6).
+ */
 export interface VoteRequest extends Envelope {
   readonly kind: "vote";
   readonly preVote: boolean;
@@ -69,8 +80,9 @@ export interface AppendRequest extends Envelope {
   readonly ageMs?: number;
 }
 /**
- * `accepted`: the sender's log equals the leader's up to `index`, and is on its disk. Otherwise `index` is the `prevIndex` that did
- * not match, and `hintIndex` and `hintTerm` name the last entry that may still match (§5.3, end).
+ * `accepted`: the sender's log equals the leader's up to `index`, and is on its disk. Otherwise `index` is
+ * the `prevIndex` that did not match, and `hintIndex` and `hintTerm` name the last entry that may still match
+ * (§5.3, end).
  */
 export interface AppendReply extends Envelope {
   readonly kind: "appendReply";
@@ -83,16 +95,20 @@ export interface AppendReply extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly kind: "heartbeat";
   readonly commit: LogIndex;
-  /** The newest round of reads that needs confirmation by a quorum (thesis §6.4); 0: none. It grows within a term. */
+  /**
+   * The newest round of reads that needs confirmation by a quorum (thesis §6.4); 0: none. It grows within a
+   * term.
+   */
   readonly readRound: number;
   /**
-   * No heartbeats follow until there is new work. A receiver that has the whole log does not answer, and stops its election
-   * timer.
+   * No heartbeats follow until there is new work. A receiver that has the whole log does not answer, and
+   * stops its election timer.
    */
   readonly quiesce: boolean;
   /**
-   * How long before this message more than `commit` may have been committed, in milliseconds, since a later leader may have been
-   * elected; `AGE_UNKNOWN_MS`: for any time. Without it, nothing more was committed when this was sent.
+   * How long before this message more than `commit` may have been committed, in milliseconds, since a later
+   * leader may have been elected; `AGE_UNKNOWN_MS`: for any time. Without it, nothing more was committed when
+   * this was sent.
    */
   readonly ageMs?: number;
 }
@@ -117,12 +133,13 @@ export type RaftMessage =
   | TimeoutNow;
 
 /**
- * A part of a snapshot, from the leader to a replica that needs entries which the leader's log no longer has. `part` counts from 0
- * within a `stream`, and the sender never uses the number of a stream twice in a term. `digest` is the XXH32 of `data`, seeded with
- * the digest of the previous part (0 for the first), so it covers all parts so far.
+ * A part of a snapshot, from the leader to a replica that needs entries which the leader's log no longer has.
+ * `part` counts from 0 within a `stream`, and the sender never uses the number of a stream twice in a term.
+ * `digest` is the XXH32 of `data`, seeded with the digest of the previous part (0 for the first), so it
+ * covers all parts so far.
  *
- * `data` is a CBOR array that begins with a number. 0: a slice of the head follows (`snapshot-head.ts`). 1: keys and values follow,
- * alternating.
+ * `data` is a CBOR array that begins with a number. 0: a slice of the head follows (`snapshot-head.ts`). 1:
+ * keys and values follow, alternating.
  */
 export interface SnapshotPart extends Envelope {
   readonly kind: "snapshotPart";
@@ -167,8 +184,8 @@ const peerHello = {
   /** The random id of the data directory. A node whose disk was wiped has a new one. */
   incarnation: text,
   /**
-   * The sorted ids of the founding nodes (empty from a node that joined later), and the settings with which the cluster is founded.
-   * Founding nodes refuse each other if these differ.
+   * The sorted ids of the founding nodes (empty from a node that joined later), and the settings with which
+   * the cluster is founded. Founding nodes refuse each other if these differ.
    */
   members: list(node),
   settings: clusterSettingsSchema,
@@ -176,8 +193,8 @@ const peerHello = {
   address: text,
   labels: dictionary(text, text),
   /**
-   * How long a leader's lease lasts, and how long a follower promises not to vote for another leader; 0 without leases. All nodes
-   * must agree, since a lease is only safe if the promise is longer.
+   * How long a leader's lease lasts, and how long a follower promises not to vote for another leader; 0
+   * without leases. All nodes must agree, since a lease is only safe if the promise is longer.
    */
   leaseMs: whole(0, 86_400_000),
   promiseMs: whole(0, 86_400_000),
@@ -194,7 +211,10 @@ const peerHello = {
   httpOrigin: optional(text),
   /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
   requires: optional(list(text)),
-  /** Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its own challenge. */
+  /**
+   * Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its
+   * own challenge.
+   */
   challenge: optional(text),
   /** The answer to the challenge of the other node. */
   proof: optional(text),
@@ -206,7 +226,10 @@ export interface PeerChallenge extends RecordOf<typeof peerChallenge> {}
 const peerChallenge = { challenge: text, proof: text };
 export const challengeSchema = record<PeerChallenge>(peerChallenge);
 
-/** The members of a shard by its latest committed configuration. The shard's leader reports them to the system group's leader. */
+/**
+ * The members of a shard by its latest committed configuration. The shard's leader reports them to the system
+ * group's leader.
+ */
 export interface ConfigurationReport extends RecordOf<typeof configurationReport> {}
 const configurationReport = {
   /** The number of its shards, and whether it is pinned. Both are missing for a group of one shard. */

@@ -8,13 +8,17 @@ import type { ConfigurationReport, GroupMessage } from "./peer-messages.ts";
 export interface PeerNetwork {
   /** Queues a message for `message.to`. It is dropped if there is no connection, or if too much is queued. */
   send(group: GroupId, message: GroupMessage): void;
-  /** Sends the queued messages, with one frame and one system call for each peer. Called once per turn of the event loop. */
+  /**
+   * Sends the queued messages, with one frame and one system call for each peer. Called once per turn of the
+   * event loop.
+   */
   flush(): void;
   /** Sends the queued messages and a ping to every peer, so that none of them finds this node silent. */
   keepAlive(): void;
   /**
-   * Sends a request to `node`. If the connection breaks or the deadline passes, the answer is TIMEOUT (writes) or UNAVAILABLE.
-   * `isRelayed`: if `node` can't execute it, it passes the request on to the leader that it knows.
+   * Sends a request to `node`. If the connection breaks or the deadline passes, the answer is TIMEOUT
+   * (writes) or UNAVAILABLE. `isRelayed`: if `node` can't execute it, it passes the request on to the leader
+   * that it knows.
    */
   forward(
     node: NodeId,
@@ -23,15 +27,18 @@ export interface PeerNetwork {
     requestId: number,
     isRelayed?: boolean,
   ): void;
-  /** Sends messages of leaderless keyspaces to `node` at the end of the turn. They are lost if there is no connection, or too much is queued. */
+  /**
+   * Sends messages of leaderless keyspaces to `node` at the end of the turn. They are lost if there is no
+   * connection, or too much is queued.
+   */
   sendToReplica(node: NodeId, body: Uint8Array): void;
   /** Bytes that wait to be sent to `node`. */
   queuedBytes(node: NodeId): number;
   /** Reports the members of shards to `node`. The report is lost if there is no connection. */
   report(node: NodeId, reports: readonly ConfigurationReport[]): void;
   /**
-   * How many milliseconds ago this node last heard from `node`. Each call makes pings to `node` more frequent for a while, so the
-   * result is accurate only if this is called several times a second.
+   * How many milliseconds ago this node last heard from `node`. Each call makes pings to `node` more frequent
+   * for a while, so the result is accurate only if this is called several times a second.
    */
   silentMs(node: NodeId): number;
 }
@@ -39,8 +46,8 @@ export interface PeerNetwork {
 /** The other nodes, as gossip uses them. */
 export interface GossipNetwork {
   /**
-   * Sends a message to `message.to` at once, on the one of its two connections that has little queued. If neither has, the message
-   * is dropped, since it would arrive too late to be useful.
+   * Sends a message to `message.to` at once, on the one of its two connections that has little queued. If
+   * neither has, the message is dropped, since it would arrive too late to be useful.
    */
   gossip(message: GossipMessage): void;
 }
@@ -48,8 +55,8 @@ export interface GossipNetwork {
 /** Receives messages and events from the network. */
 export interface PeerListener {
   /**
-   * Called for each message of a frame in order, in one turn of the event loop. The message was sent at `sentMs` of this node's clock
-   * or later; negative infinity: that is not known.
+   * Called for each message of a frame in order, in one turn of the event loop. The message was sent at
+   * `sentMs` of this node's clock or later; negative infinity: that is not known.
    */
   received(group: GroupId, message: GroupMessage, sentMs: number): void;
   /** A peer reports the members of the shards that it leads. */

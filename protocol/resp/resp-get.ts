@@ -1,6 +1,6 @@
 /**
- * Finds a GET in what a Redis client has sent, without the copies and the list of arguments that other commands need. Most commands of
- * a busy cache are such GETs, in long pipelines.
+ * Finds a GET in what a Redis client has sent, without the copies and the list of arguments that other
+ * commands need. Most commands of a busy cache are such GETs, in long pipelines.
  */
 import { utf8 } from "../../src/lib/bytes.ts";
 
@@ -15,7 +15,10 @@ export interface FoundGet {
 
 /** The command up to the length of its key, as client libraries write it. */
 const HEAD = utf8("*2\r\n$3\r\nGET\r\n$");
-/** Clients write the name in capitals or in small letters. Its first letter tells most other commands from a GET. */
+/**
+ * Clients write the name in capitals or in small letters. Its first letter tells most other commands from a
+ * GET.
+ */
 const NAME_AT = 8;
 const CAPITALS = utf8("GET");
 const SMALL_LETTERS = utf8("get");
@@ -30,7 +33,10 @@ const keyBytes = new Uint8Array(KEY_BYTES_MAX);
 const keys = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => keyBytes.subarray(0, length));
 const found: FoundGet = { name: CAPITALS, key: keyBytes, end: 0 };
 
-/** The GET at `start` of `bytes`, if it ends before `end` and has a usual key; `undefined`: read what is there in the usual way. */
+/**
+ * The GET at `start` of `bytes`, if it ends before `end` and has a usual key; `undefined`: read what is there
+ * in the usual way.
+ */
 export function findGet(bytes: Uint8Array, start: number, end: number): FoundGet | undefined {
   let at = start + HEAD.length;
   if (at >= end || (bytes[start + NAME_AT]! | SMALL) !== SMALL_LETTERS[0]) return undefined;

@@ -1,7 +1,8 @@
 /**
- * Splits an inline command into its words, by the rules of Redis. Blanks separate words. Between double quotes the escapes are \n
- * \r \t \b \a \xHH, and any other escaped byte stands for itself. Between single quotes the only escape is `\'`. After a closing
- * quote there must be a blank or the end. `undefined`: the quotes are unbalanced.
+ * Splits an inline command into its words, by the rules of Redis. Blanks separate words. Between double
+ * quotes the escapes are \n \r \t \b \a \xHH, and any other escaped byte stands for itself. Between single
+ * quotes the only escape is `\'`. After a closing quote there must be a blank or the end. `undefined`: the
+ * quotes are unbalanced.
  */
 export function splitInline(line: Uint8Array): Uint8Array[] | undefined {
   const parts: Uint8Array[] = [];

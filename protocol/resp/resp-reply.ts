@@ -4,7 +4,9 @@ import { bytesAsJson } from "../../src/lib/json-bytes.ts";
 import { ProtocolError } from "../errors.ts";
 import { asUint8Array } from "../uint8-array.ts";
 
-/** Simple and verbatim strings are text. An integer is a bigint if a number cannot hold it. A set is an array. */
+/**
+ * Simple and verbatim strings are text. An integer is a bigint if a number cannot hold it. A set is an array.
+ */
 export type RespReply<Bulk> =
   | Bulk
   | string
@@ -145,7 +147,10 @@ export function numberText(number: number | bigint): string {
   return String(number).replace("Infinity", "inf").replace("NaN", "nan");
 }
 
-/** A value for `JSON.stringify`. Numbers that JSON cannot represent exactly become strings, and a map with binary keys a list of pairs. */
+/**
+ * A value for `JSON.stringify`. Numbers that JSON cannot represent exactly become strings, and a map with
+ * binary keys a list of pairs.
+ */
 export function replyAsJson(reply: RespReply<Uint8Array | ReturnType<typeof bytesAsJson>>): unknown {
   if (reply instanceof Uint8Array) return bytesAsJson(reply);
   if (reply instanceof Error) return { error: reply.message };

@@ -1,9 +1,10 @@
 /**
  * Redis' protocol: RESP2, RESP3 and inline commands, as Redis 7 reads and writes them.
  *
- * A command is an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`), or a line that does not begin with `*`. The reader
- * remembers its position in an incomplete command, so it reads each byte once, however the stream is split. Like Redis, it does not
- * check the byte after a CR and the two bytes after a bulk string.
+ * A command is an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`), or a line that does not begin
+ * with `*`. The reader remembers its position in an incomplete command, so it reads each byte once, however
+ * the stream is split. Like Redis, it does not check the byte after a CR and the two bytes after a bulk
+ * string.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -52,14 +53,17 @@ const INCOMPLETE = Number.NEGATIVE_INFINITY;
 /** The beginning of a command is moved out of a buffer that is larger than this and mostly unused. */
 const PINNED_BYTES_MAX = 16 * 1024;
 
-/** Waiting chunks are joined up to this size, so that many small ones take little more memory than their bytes. */
+/**
+ * Waiting chunks are joined up to this size, so that many small ones take little more memory than their
+ * bytes.
+ */
 const JOINED_BYTES_MAX = 4 * 1024;
 
 /** A buffer for a command that began in another one has at least this much room for the rest. */
 const ROOM_BYTES = 16 * 1024;
 /**
- * A long argument gets its whole buffer as soon as this part of the command has arrived. Before that the buffer grows with the
- * received bytes, so that a wrong length can't allocate much memory.
+ * A long argument gets its whole buffer as soon as this part of the command has arrived. Before that the
+ * buffer grows with the received bytes, so that a wrong length can't allocate much memory.
  */
 const ARRIVED_PART = 1 / 20;
 
@@ -67,7 +71,9 @@ const ARRIVED_PART = 1 / 20;
 export class RespReader {
   readonly #limits: RespLimits;
   #buffer: Uint8Array = NOTHING;
-  /** In the buffer: the start of the current command, the position in it, and the end of the received bytes. */
+  /**
+   * In the buffer: the start of the current command, the position in it, and the end of the received bytes.
+   */
   #start = 0;
   #at = 0;
   #end = 0;
@@ -113,8 +119,8 @@ export class RespReader {
   }
 
   /**
-   * The next command, or `undefined` if it is not complete. Throws `ProtocolError`, whose message is the text that Redis sends
-   * after `-ERR ` before it closes the connection. The reader can't be used after that.
+   * The next command, or `undefined` if it is not complete. Throws `ProtocolError`, whose message is the text
+   * that Redis sends after `-ERR ` before it closes the connection. The reader can't be used after that.
    */
   next(): RespCommand | undefined {
     for (;;) {
@@ -129,8 +135,8 @@ export class RespReader {
   }
 
   /**
-   * The next command if that is a GET, whole and with a usual key. `undefined`: only `next` can tell. Borrowed until the next call for any
-   * reader. The command stays until `skip`.
+   * The next command if that is a GET, whole and with a usual key. `undefined`: only `next` can tell.
+   * Borrowed until the next call for any reader. The command stays until `skip`.
    */
   peekGet(): FoundGet | undefined {
     return this.#missing > 0 ? undefined : findGet(this.#buffer, this.#at, this.#end);
@@ -170,12 +176,16 @@ export class RespReader {
     else this.#following[0] = chunk.subarray(taken);
   }
 
-  /** Makes room behind the beginning of a command. Returned commands may be views of the old buffer, so it is not reused. */
+  /**
+   * Makes room behind the beginning of a command. Returned commands may be views of the old buffer, so it is
+   * not reused.
+   */
   #grow(): void {
     const waiting = this.#end - this.#start;
     const whole = this.#wholeBytes;
     const hasPart = this.bufferedBytes >= whole * ARRIVED_PART;
-    // Doubling the buffer keeps the cost linear if a command has many long arguments or arrives in many pieces.
+    // Doubling the buffer keeps the cost linear if a command has many long arguments or arrives in many
+    // pieces.
     this.#move(Math.max(hasPart ? whole : 0, 2 * waiting, waiting + ROOM_BYTES));
   }
 
@@ -259,7 +269,10 @@ export class RespReader {
     return this.#lastName;
   }
 
-  /** Reads the line at the current position: any byte, then a number. INCOMPLETE: the line has no end yet; NaN: it is no number. */
+  /**
+   * Reads the line at the current position: any byte, then a number. INCOMPLETE: the line has no end yet;
+   * NaN: it is no number.
+   */
   #readLength(what: "multibulk" | "bulk"): number {
     const buffer = this.#buffer;
     let at = Math.max(this.#at + 1, this.#searched);
@@ -318,7 +331,9 @@ export class RespReader {
   }
 }
 
-/** A decimal integer as Redis accepts it: without `+`, leading zeros or blanks. NaN: it is no such integer. */
+/**
+ * A decimal integer as Redis accepts it: without `+`, leading zeros or blanks. NaN: it is no such integer.
+ */
 function parseInteger(bytes: Uint8Array, from: number, to: number): number {
   let at = from;
   const negative = bytes[at] === MINUS && at < to;

@@ -47,7 +47,10 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
   return encodeCommand(args);
 }
 
-/** Throws `ProtocolError` unless the command fits. A node would close its connection, which the sender cannot tell from a failure of the node. */
+/**
+ * Throws `ProtocolError` unless the command fits. A node would close its connection, which the sender cannot
+ * tell from a failure of the node.
+ */
 export function expectRespLimits(args: RespCommand): void {
   if (fitsRespLimits(args)) return;
   const { argumentsMax, bulkBytesMax, commandBytesMax } = RESP_LIMITS;

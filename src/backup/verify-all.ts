@@ -35,8 +35,8 @@ export async function verifyAll(job: Job, source: BackupStore): Promise<readonly
 }
 
 /**
- * Like `findBackup`, but reads the backup, after `check` has accepted it. If it is damaged, an intact part or another backup takes its
- * place only if that covers `untilMs`.
+ * Like `findBackup`, but reads the backup, after `check` has accepted it. If it is damaged, an intact part or
+ * another backup takes its place only if that covers `untilMs`.
  */
 export async function findVerified(
   job: Job,
@@ -60,7 +60,10 @@ export async function findVerified(
   }
 }
 
-/** The intact backup or part that comes closest to `untilMs`. Reads only those that may be closer than the best so far. */
+/**
+ * The intact backup or part that comes closest to `untilMs`. Reads only those that may be closer than the
+ * best so far.
+ */
 async function latestIntact(
   job: Job,
   source: BackupStore,

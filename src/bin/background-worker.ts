@@ -1,6 +1,6 @@
 /**
- * The entry of the background thread: runs the jobs that `bun-background.ts` sends. Jobs pause and take turns, so a flush does not wait for
- * the end of a long compaction.
+ * The entry of the background thread: runs the jobs that `bun-background.ts` sends. Jobs pause and take
+ * turns, so a flush does not wait for the end of a long compaction.
  */
 
 import type { JobRequest, WorkerMessage } from "../env/bun-background.ts";

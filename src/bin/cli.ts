@@ -11,8 +11,8 @@ const output: Uint8Array[] = [];
 let isReaderGone = false;
 
 /**
- * Writes the output to the process's stream. `Bun.write` would start again with the first byte when a slow pipe takes only a part, if the
- * program has checked before whether the output is a terminal (Bun 1.4).
+ * Writes the output to the process's stream. `Bun.write` would start again with the first byte when a slow
+ * pipe takes only a part, if the program has checked before whether the output is a terminal (Bun 1.4).
  */
 function flush(): Promise<void> {
   const bytes = Buffer.concat(output.splice(0));

@@ -1,5 +1,6 @@
 /**
- * `bun run cluster`: runs a cluster on this machine. The rest of the program is loaded only once signals are handled.
+ * `bun run cluster`: runs a cluster on this machine. The rest of the program is loaded only once signals are
+ * handled.
  */
 import { StopRequests } from "../env/stop-requests.ts";
 

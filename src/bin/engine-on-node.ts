@@ -1,4 +1,7 @@
-/** What `flotilla/engine` is on Node: the same names, and a sentence instead of an error about a missing `bun:` module. */
+/**
+ * What `flotilla/engine` is on Node: the same names, and a sentence instead of an error about a missing
+ * `bun:` module.
+ */
 export const open = undefined;
 export const compareBytes = undefined;
 export const Store = undefined;

@@ -1,5 +1,8 @@
 #!/usr/bin/env bun
-/** `flotilla`: all commands. Each program reads its arguments from `process.argv`, and handles signals before it loads the rest. */
+/**
+ * `flotilla`: all commands. Each program reads its arguments from `process.argv`, and handles signals before
+ * it loads the rest.
+ */
 import { programOf } from "../cli/programs.ts";
 
 const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {

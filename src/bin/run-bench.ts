@@ -54,7 +54,10 @@ export async function runBench(
   }
 }
 
-/** Tries the options with the client library, which explains failures and finds the accepted reading of a password file. */
+/**
+ * Tries the options with the client library, which explains failures and finds the accepted reading of a
+ * password file.
+ */
 async function connectionOptions(
   { connection, protocol }: LoadOptions,
   variables: Variables,

@@ -1,9 +1,11 @@
 /**
- * Runs a cluster on this machine, in the foreground: a new one, or the nodes that the cluster in the data directory consists of now.
+ * Runs a cluster on this machine, in the foreground: a new one, or the nodes that the cluster in the data
+ * directory consists of now.
  *
- * Each node is a process, the same that `bun run node` starts. Its log lines appear here with its id. When a node ends, the command that
- * starts it again is printed, and the others go on. To stop the nodes, this process closes their standard input. The operating system
- * does the same if this process is killed, so no node outlives it.
+ * Each node is a process, the same that `bun run node` starts. Its log lines appear here with its id. When a
+ * node ends, the command that starts it again is printed, and the others go on. To stop the nodes, this
+ * process closes their standard input. The operating system does the same if this process is killed, so no
+ * node outlives it.
  */
 
 import { mkdirSync } from "node:fs";
@@ -216,7 +218,9 @@ function onEnd(node: RunningNode): void {
   process.exit(stopping && stoppedCleanly ? EXIT_CODES.stopped : EXIT_CODES.failed);
 }
 
-/** Warns when the remaining nodes are no majority. Nodes that the user has started again are not known here. */
+/**
+ * Warns when the remaining nodes are no majority. Nodes that the user has started again are not known here.
+ */
 function warnOfMinority(): void {
   const left = nodes.filter((other) => !other.ended).map((other) => other.id);
   const count = nodes.filter((other) => !other.removed).length;

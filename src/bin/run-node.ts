@@ -1,9 +1,10 @@
 /**
- * Runs a node in this process: reads the arguments, builds the node over the real `Env`, and ends the process with one of the codes in
- * `exit-codes.ts`.
+ * Runs a node in this process: reads the arguments, builds the node over the real `Env`, and ends the process
+ * with one of the codes in `exit-codes.ts`.
  *
- * Standard output gets two lines: one when the node serves, and one (`ready: …`) when every shard has a leader. Everything else is logged
- * to standard error. The large modules are loaded only after the arguments have been checked.
+ * Standard output gets two lines: one when the node serves, and one (`ready: …`) when every shard has a
+ * leader. Everything else is logged to standard error. The large modules are loaded only after the arguments
+ * have been checked.
  */
 
 import { existsSync } from "node:fs";
@@ -57,7 +58,8 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     else log.complain(parsed.text);
     process.exit(parsed.exitCode);
   }
-  // The data directory has the clients' data and hashes of passwords: other users of the machine can't read it.
+  // The data directory has the clients' data and hashes of passwords: other users of the machine can't read
+  // it.
   process.umask(process.umask() | 0o027);
   const { config } = parsed;
   for (const warning of parsed.warnings) log.warn(warning);
@@ -159,7 +161,10 @@ async function build(
   return { node, sizes: describeSizes(machine, sizes) };
 }
 
-/** Says which nodes are missing, and again when others are. `isChild`: a parent process starts the nodes, so the user need not. */
+/**
+ * Says which nodes are missing, and again when others are. `isChild`: a parent process starts the nodes, so
+ * the user need not.
+ */
 function explainWaiting(
   node: FlotillaNode,
   log: NodeOutput,

@@ -2,7 +2,10 @@ import { parseAddress } from "../client/client.ts";
 import { DEFAULT_ADDRESSES } from "../client/connect-options.ts";
 import { UsageError } from "./command.ts";
 
-/** The nodes to ask: from `--addr`, else the variable FLOTILLA_ADDR, else the local cluster. Throws `UsageError`. */
+/**
+ * The nodes to ask: from `--addr`, else the variable FLOTILLA_ADDR, else the local cluster. Throws
+ * `UsageError`.
+ */
 export function addressesFrom(option: string | undefined, variable: string | undefined): string[] {
   const source = option !== undefined ? "--addr" : "FLOTILLA_ADDR";
   const addresses = (option ?? (variable || DEFAULT_ADDRESSES)).split(",").map((text) => text.trim());

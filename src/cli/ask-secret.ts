@@ -1,7 +1,9 @@
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 
-/** Asks on the terminal without showing the answer. If it is closed without an answer, the answer is empty. */
+/**
+ * Asks on the terminal without showing the answer. If it is closed without an answer, the answer is empty.
+ */
 export function askSecret(question: string): Promise<string> {
   return new Promise((resolve) => {
     const hidden = new Writable({ write: (_chunk, _encoding, done) => done() });

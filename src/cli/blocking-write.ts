@@ -1,8 +1,8 @@
 import { writeSync } from "node:fs";
 
 /**
- * Writes all of `text`, and stops the process while a pipe is full. `process.stdout` would buffer without a limit instead. Returns `false`
- * if the reader is gone (`| head`).
+ * Writes all of `text`, and stops the process while a pipe is full. `process.stdout` would buffer without a
+ * limit instead. Returns `false` if the reader is gone (`| head`).
  */
 export function writeBlocking(descriptor: number, text: string | Uint8Array): boolean {
   const bytes = typeof text === "string" ? Buffer.from(text) : text;

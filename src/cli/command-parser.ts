@@ -1,9 +1,10 @@
 /**
- * Turns the words of a line into an action, help, or an error message. The REPL and `bun run cli` share this parser
- * (Commander), so they accept the same commands and suggest the same corrections.
+ * Turns the words of a line into an action, help, or an error message. The REPL and `bun run cli` share this
+ * parser (Commander), so they accept the same commands and suggest the same corrections.
  *
- * Commander parses strings, but keys are bytes. So each byte of a word becomes one character from U+0000 to U+00FF. A
- * quoted word starts with one more character, U+0100, so that `"--limit"` in quotes is a key and not an option.
+ * Commander parses strings, but keys are bytes. So each byte of a word becomes one character from U+0000 to
+ * U+00FF. A quoted word starts with one more character, U+0100, so that `"--limit"` in quotes is a key and
+ * not an option.
  */
 import { Command as CommanderCommand, CommanderError } from "commander";
 import { version } from "../../package.json";
@@ -55,7 +56,10 @@ Examples:
   $ ${name} --addr 10.0.0.5:7001 --json scan user: --limit 10
   $ ${name} put photo - < photo.jpg`;
 
-/** Where a line comes from: a shell, with all commands of `flotilla` or only those on a cluster (`bun run cli`), or the prompt. */
+/**
+ * Where a line comes from: a shell, with all commands of `flotilla` or only those on a cluster (`bun run
+ * cli`), or the prompt.
+ */
 export type Surface = "flotilla" | "cli" | "repl";
 
 /** Parses the words of a line. `name`: what the shell command begins with. */
@@ -107,7 +111,10 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
   return { kind: "action", ...planned, settings: settingsOf(program.opts()) };
 }
 
-/** Commander suggests only its own commands, and only in an error. So this adds Redis' names, and parses the unknown one again. */
+/**
+ * Commander suggests only its own commands, and only in an error. So this adds Redis' names, and parses the
+ * unknown one again.
+ */
 function withRedisSuggestions(program: CommanderCommand, error: CommanderError): CommanderError {
   for (const name of REDIS_COMMAND_NAMES) if (findCommand(name) === undefined) program.command(name);
   try {
@@ -122,7 +129,9 @@ function withRedisSuggestions(program: CommanderCommand, error: CommanderError):
 const MISPLACED_HELP =
   "the help option takes no other arguments. Name a host with --addr, and put -- before keys and values that begin with a dash.";
 
-/** `-h` may also be meant as the host option of redis-cli, or as a value. A write must not exit with 0 then. */
+/**
+ * `-h` may also be meant as the host option of redis-cli, or as a value. A write must not exit with 0 then.
+ */
 function asksForHelp(args: readonly string[], surface: Surface): boolean {
   if (surface !== "repl" && args.includes("--help")) return true;
   const [name = "", ...rest] = args.slice(commandPosition(args));
@@ -131,8 +140,8 @@ function asksForHelp(args: readonly string[], surface: Surface): boolean {
 }
 
 /**
- * Rewrites `lrange k 0 -1` to `redis lrange k 0 "-1"`, and `help lrange` to `redis help lrange`. Redis commands have no short options, and
- * many of their arguments begin with a dash.
+ * Rewrites `lrange k 0 -1` to `redis lrange k 0 "-1"`, and `help lrange` to `redis help lrange`. Redis
+ * commands have no short options, and many of their arguments begin with a dash.
  */
 function withRedisCommand(args: readonly string[]): readonly string[] {
   const at = commandPosition(args);
@@ -200,7 +209,9 @@ function addPrograms(program: CommanderCommand): void {
   }
 }
 
-/** A command in the list of commands: its options are left to its own help, so that each line fits 80 columns. */
+/**
+ * A command in the list of commands: its options are left to its own help, so that each line fits 80 columns.
+ */
 function termOf(command: CommanderCommand): string {
   const args = command.registeredArguments.map((argument) => {
     const name = argument.variadic ? `${argument.name()}...` : argument.name();

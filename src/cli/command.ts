@@ -1,4 +1,7 @@
-/** What a command of the REPL and of `flotilla` consists of. Each file in `commands/` has those of one subject. */
+/**
+ * What a command of the REPL and of `flotilla` consists of. Each file in `commands/` has those of one
+ * subject.
+ */
 
 import type { Client } from "../client/client.ts";
 import type { Job } from "../transfer/job.ts";
@@ -10,7 +13,10 @@ export interface Command<Planned = Action> {
   /** As help shows them: `<key>` is required, `[prefix]` is optional, `<pairs...>` takes all that follow. */
   readonly arguments: readonly CommandArgument[];
   readonly options: readonly CommandOption[];
-  /** The command's line in the list of commands: at most 46 characters, so that it fits a terminal of 80 columns. */
+  /**
+   * The command's line in the list of commands: at most 46 characters, so that it fits a terminal of 80
+   * columns.
+   */
   readonly summary: string;
   /** More about it, for its own help: lines of at most 80 characters. */
   readonly details?: readonly string[];

@@ -1,4 +1,6 @@
-/** Scripts that complete the commands of `flotilla` in a shell. All words come from the tables of commands. */
+/**
+ * Scripts that complete the commands of `flotilla` in a shell. All words come from the tables of commands.
+ */
 import { COMMANDS } from "./commands.ts";
 import { OPTIONS_WITH_VALUE, PROGRAMS } from "./programs.ts";
 import { REDIS_COMMAND_NAMES } from "./redis/command-names.ts";

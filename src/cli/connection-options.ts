@@ -1,4 +1,7 @@
-/** How the commands and the prompt reach the cluster: the options that both have, and the variables of the environment behind them. */
+/**
+ * How the commands and the prompt reach the cluster: the options that both have, and the variables of the
+ * environment behind them.
+ */
 import type { Command as CommanderCommand } from "commander";
 import type { ClientOptions, ClientTls } from "../client/client.ts";
 import { FileError } from "../env/env.ts";

@@ -10,7 +10,10 @@ const RAW_ARGUMENTS = "/proc/self/cmdline";
 /** npm's own configuration commonly sets these. */
 const NPM_FLAGS = ["--prefix", "--yes"];
 
-/** Before `--`, `npm run` turns flags into variables, so that `put --if-absent` would overwrite a key. Throws `UsageError`. */
+/**
+ * Before `--`, `npm run` turns flags into variables, so that `put --if-absent` would overwrite a key. Throws
+ * `UsageError`.
+ */
 export function checkNpmFlags(variables: Variables): void {
   const script = variables.npm_lifecycle_event;
   if (variables.FLOTILLA_COMMAND !== undefined || (script !== "cli" && script !== "repl")) return;
@@ -26,8 +29,8 @@ export function checkNpmFlags(variables: Variables): void {
 }
 
 /**
- * The runtime replaces invalid UTF-8 in arguments with U+FFFD. Throws `UsageError` if that happened, and warns if the original bytes are
- * unknown: outside Linux, or after a package manager has decoded them.
+ * The runtime replaces invalid UTF-8 in arguments with U+FFFD. Throws `UsageError` if that happened, and
+ * warns if the original bytes are unknown: outside Linux, or after a package manager has decoded them.
  */
 export function checkEncoding(
   args: readonly string[],

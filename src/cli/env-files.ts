@@ -1,4 +1,7 @@
-/** Reads connection defaults from `.env` files. Bun's own loader is turned off, because it would also set variables such as `BUN_OPTIONS`. */
+/**
+ * Reads connection defaults from `.env` files. Bun's own loader is turned off, because it would also set
+ * variables such as `BUN_OPTIONS`.
+ */
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { FileError } from "../env/env.ts";
@@ -9,7 +12,10 @@ type Variables = Readonly<Record<string, string | undefined>>;
 /** An escaped dollar sign, `$NAME`, or a name in braces with an optional `:-default`. */
 const REFERENCE = /\\\$|\$(\w+)|\$\{(\w+)(?::-((?:\$\{\w+\}|[^}])*))?\}/g;
 
-/** Adds the `FLOTILLA_` variables of the files in `directory`. File names, precedence and expansion follow Bun; the environment wins. */
+/**
+ * Adds the `FLOTILLA_` variables of the files in `directory`. File names, precedence and expansion follow
+ * Bun; the environment wins.
+ */
 export function withEnvFiles(environment: Variables, directory = "."): Variables {
   const mode = ["production", "test"].find((name) => name === environment.NODE_ENV) ?? "development";
   const files = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];

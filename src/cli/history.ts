@@ -12,7 +12,10 @@ const PASSWORD = /\s["']?([<>]|[#!][0-9a-f]{64})|\s-a[\s=]+\S/i;
 /** A name that is followed by a value. `require auth on` has no secret. */
 const NAME = /(?<![a-z\d-]|\brequire\s+)[a-z\d-]+(?=["']?[\s=]+\S)/gi;
 
-/** Whether a line must stay out of the history. Mistyped and unknown commands count too; keys and values do not. */
+/**
+ * Whether a line must stay out of the history. Mistyped and unknown commands count too; keys and values do
+ * not.
+ */
 export function mayContainSecret(line: string): boolean {
   const [name = ""] = line.trim().split(/\s/, 1);
   if (findCommand(name)?.takesKeys === true) return false;

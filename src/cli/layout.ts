@@ -8,7 +8,10 @@ const CHARACTER_BYTES_MAX = 4;
 /** The continuation of a wrapped line is indented by this much at least. */
 const INDENT_MIN = 2;
 
-/** Breaks lines that are wider than the terminal, between words. `undefined`: the text goes to a file, and stays as it is. */
+/**
+ * Breaks lines that are wider than the terminal, between words. `undefined`: the text goes to a file, and
+ * stays as it is.
+ */
 export function wrapped(text: string, columns: number | undefined): string {
   if (columns === undefined) return text;
   return text

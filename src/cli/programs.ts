@@ -1,4 +1,7 @@
-/** The commands of `flotilla` that are programs of their own, for the list in its help. `src/bin/flotilla.ts` starts them. */
+/**
+ * The commands of `flotilla` that are programs of their own, for the list in its help. `src/bin/flotilla.ts`
+ * starts them.
+ */
 export interface Program {
   readonly name: string;
   readonly alias?: string;
@@ -54,8 +57,8 @@ export function commandPosition(args: readonly string[]): number {
 }
 
 /**
- * The program that a command line asks for, and its arguments: `--addr a:1 repl` and `help repl` too. `undefined`: it is a command on a
- * cluster.
+ * The program that a command line asks for, and its arguments: `--addr a:1 repl` and `help repl` too.
+ * `undefined`: it is a command on a cluster.
  */
 export function programOf(
   args: readonly string[],

@@ -1,4 +1,7 @@
-/** Shows the progress of a job on standard error: one updating line on a terminal, and otherwise a line now and then. */
+/**
+ * Shows the progress of a job on standard error: one updating line on a terminal, and otherwise a line now
+ * and then.
+ */
 
 import type { Clock, Timer } from "../env/env.ts";
 import { bytes, duration } from "../health/figures.ts";

@@ -15,7 +15,9 @@ export interface PromptExtension {
 
 /** It needs no connection, so it also works while no node runs. */
 export interface ExtraCommand extends CommandSyntax {
-  /** `args` are in lower case, and their number fits the syntax. Rejects with `UsageError` or `FlotillaError`. */
+  /**
+   * `args` are in lower case, and their number fits the syntax. Rejects with `UsageError` or `FlotillaError`.
+   */
   run(args: readonly string[]): Promise<Reply>;
 }
 
@@ -83,7 +85,9 @@ const REASONS_TO_STOP: ReadonlyMap<string, string> = new Map([
   ["multi", "would run outside of the transaction"],
 ]);
 
-/** What later commands would do wrong if this line fails, even if it is malformed; `undefined`: they may run. */
+/**
+ * What later commands would do wrong if this line fails, even if it is malformed; `undefined`: they may run.
+ */
 export function reasonToStop(line: string, isRedisMode: boolean): string | undefined {
   const [, name = ""] = /^\s*(?:\d+\s+)?(?:redis\s+)?["']?(\w+)/i.exec(line) ?? [];
   // The Redis mode has no such command.

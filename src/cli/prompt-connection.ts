@@ -1,6 +1,6 @@
 /**
- * How the prompt reaches the cluster: a client for its own commands, and a session for Redis commands. Both must have the same user and
- * keyspace, so SELECT, AUTH, HELLO and RESET pass through here.
+ * How the prompt reaches the cluster: a client for its own commands, and a session for Redis commands. Both
+ * must have the same user and keyspace, so SELECT, AUTH, HELLO and RESET pass through here.
  */
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespCommand } from "../../protocol/resp/resp.ts";
@@ -59,7 +59,10 @@ export class PromptConnection {
     return this.#client;
   }
 
-  /** Leaves the current cluster even if the node does not answer, so that later commands cannot reach the wrong one. */
+  /**
+   * Leaves the current cluster even if the node does not answer, so that later commands cannot reach the
+   * wrong one.
+   */
   async connectTo(address: string): Promise<void> {
     this.session.disconnect("connect has changed the node");
     this.close();
@@ -136,7 +139,10 @@ export class PromptConnection {
     return "RESET";
   }
 
-  /** Another cluster may lack the keyspace, and then no command could run. Only a command whose failure stops a script may leave it. */
+  /**
+   * Another cluster may lack the keyspace, and then no command could run. Only a command whose failure stops
+   * a script may leave it.
+   */
   async #openOrLeaveKeyspace(login: Login | undefined): Promise<Client> {
     try {
       return await this.#open(login, this.#keyspace);

@@ -1,9 +1,10 @@
 /**
- * Decides what a line of the prompt means. A line that is a valid command of Flotilla keeps that meaning. Any other line that begins with the
- * name of a Redis command is that command, split into words as redis-cli does. In a transaction, only the second reading applies.
+ * Decides what a line of the prompt means. A line that is a valid command of Flotilla keeps that meaning. Any
+ * other line that begins with the name of a Redis command is that command, split into words as redis-cli
+ * does. In a transaction, only the second reading applies.
  *
- * One exception protects against typing errors. A line with an option, such as `del --prefx user:`, is meant as Flotilla's command, and
- * Redis would take its words for keys.
+ * One exception protects against typing errors. A line with an option, such as `del --prefx user:`, is meant
+ * as Flotilla's command, and Redis would take its words for keys.
  */
 import type { RespCommand } from "../../protocol/resp/resp.ts";
 import { splitInline } from "../../protocol/resp/resp-inline.ts";

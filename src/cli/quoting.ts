@@ -1,7 +1,8 @@
 /**
- * Prints bytes so that they can be typed back, and splits typed lines into words. Printed bytes are in double quotes, with
- * redis-cli's escapes: `\"`, `\\`, `\n`, `\r`, `\t`, `\a`, `\b` and `\xNN`. Visible UTF-8 characters are printed as they are. A
- * typed word is plain, in double quotes with the same escapes, or in single quotes with only `\'` and `\\` as escapes.
+ * Prints bytes so that they can be typed back, and splits typed lines into words. Printed bytes are in double
+ * quotes, with redis-cli's escapes: `\"`, `\\`, `\n`, `\r`, `\t`, `\a`, `\b` and `\xNN`. Visible UTF-8
+ * characters are printed as they are. A typed word is plain, in double quotes with the same escapes, or in
+ * single quotes with only `\'` and `\\` as escapes.
  */
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { escapeByte } from "../lib/escape-byte.ts";

@@ -1,6 +1,7 @@
 /**
- * Remembers which reading of an ambiguous password file the cluster accepted. Otherwise each command would begin with a failed login, and a
- * script would lock its user out. The cache holds only the index of the reading.
+ * Remembers which reading of an ambiguous password file the cluster accepted. Otherwise each command would
+ * begin with a failed login, and a script would lock its user out. The cache holds only the index of the
+ * reading.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

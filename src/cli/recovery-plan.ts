@@ -1,8 +1,10 @@
 /**
- * What `recover` will do, worked out from the status of the cluster: which groups have lost their majority, and which surviving replica of
- * each has the newest log. By Raft's election rule (§5.4.1) that log has everything that another survivor may know to be committed.
+ * What `recover` will do, worked out from the status of the cluster: which groups have lost their majority,
+ * and which surviving replica of each has the newest log. By Raft's election rule (§5.4.1) that log has
+ * everything that another survivor may know to be committed.
  *
- * The plan has one row per shard, because survivors may disagree about the ranges. A child is newer than any parent that missed its split.
+ * The plan has one row per shard, because survivors may disagree about the ranges. A child is newer than any
+ * parent that missed its split.
  */
 
 import { rangeOf, type ShardRow, shardRow } from "../../protocol/client/shard-rows.ts";
@@ -17,7 +19,10 @@ export interface RecoveredGroup extends ShardRow {
   /** The node whose replica continues the group, and its address. */
   readonly from: NodeId;
   readonly address: string;
-  /** Every write up to this time is there, in milliseconds since the epoch. Later ones may be missing, unless it `isComplete`. */
+  /**
+   * Every write up to this time is there, in milliseconds since the epoch. Later ones may be missing, unless
+   * it `isComplete`.
+   */
   readonly completeUntilMs: number;
   /** Each acknowledged write was on one of the survivors at least. */
   readonly isComplete: boolean;
@@ -51,7 +56,10 @@ const SYSTEM_SHARD = -1;
 export const SPLIT_UNFINISHED =
   "the surviving nodes have not finished a split yet. Try again in a few seconds.";
 
-/** `named`: the nodes that the operator calls lost; none: all that are down. Returns a sentence if recovery is impossible or pointless. */
+/**
+ * `named`: the nodes that the operator calls lost; none: all that are down. Returns a sentence if recovery is
+ * impossible or pointless.
+ */
 export function planRecovery(
   { nodes, shards }: ClusterStatus,
   named: readonly string[],
@@ -171,8 +179,9 @@ function newestOf(shard: number, answering: ClusterStatus["nodes"]): Survivor | 
 }
 
 /**
- * Whether a replica must not continue yet. Either its group continues from another survivor, whose log may still give this one its child.
- * Or a child lives elsewhere and is not in the metadata, so this replica would accept writes for the child's shards.
+ * Whether a replica must not continue yet. Either its group continues from another survivor, whose log may
+ * still give this one its child. Or a child lives elsewhere and is not in the metadata, so this replica would
+ * accept writes for the child's shards.
  */
 function mustWait(
   { id, replica: { group } }: Survivor,
@@ -199,7 +208,10 @@ function isMajority(some: readonly NodeId[], voters: readonly NodeId[]): boolean
   return voters.length > 0 && 2 * (voters.length - some.length) <= voters.length;
 }
 
-/** The newest log first. Of equal ones always the same, so that a repeated recovery does not choose another one. */
+/**
+ * The newest log first. Of equal ones always the same, so that a repeated recovery does not choose another
+ * one.
+ */
 function byLog(a: Survivor, b: Survivor): number {
   const [one, other] = [a.replica, b.replica];
   return other.lastTerm! - one.lastTerm! || other.lastIndex - one.lastIndex || (a.id < b.id ? -1 : 1);

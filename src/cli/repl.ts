@@ -1,6 +1,6 @@
 /**
- * The REPL without its terminal: lines in, text out. It connects when a command first needs a connection, and again
- * after a failure, so that it keeps working when a node dies.
+ * The REPL without its terminal: lines in, text out. It connects when a command first needs a connection, and
+ * again after a failure, so that it keeps working when a node dies.
  */
 
 import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
@@ -173,8 +173,8 @@ export class Repl {
   }
 
   /**
-   * Call this after the last line. `listens`: a subscription or MONITOR continues until `cancel`, or until its connection is lost. Fails if a
-   * transaction is open, or if messages were missed.
+   * Call this after the last line. `listens`: a subscription or MONITOR continues until `cancel`, or until
+   * its connection is lost. Fails if a transaction is open, or if messages were missed.
    */
   async finish(listens: boolean): Promise<LineResult> {
     this.#lineNumber = undefined;
@@ -200,7 +200,10 @@ export class Repl {
     this.#connection.close();
   }
 
-  /** Stops waiting for the command that runs, and for messages; `false`: there are neither. A change that was sent may still happen. */
+  /**
+   * Stops waiting for the command that runs, and for messages; `false`: there are neither. A change that was
+   * sent may still happen.
+   */
   cancel(): boolean {
     if (this.#running === undefined) return this.stopListening();
     this.#running.abort();

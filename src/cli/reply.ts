@@ -16,7 +16,10 @@ export interface Reply {
   text(look: Look): string;
   /** The text is a value, which can be copied: its lines are not broken. */
   readonly isValue?: true;
-  /** Says that the reply is incomplete, or explains it. Printed to standard error, so that it does not mix with the data. */
+  /**
+   * Says that the reply is incomplete, or explains it. Printed to standard error, so that it does not mix
+   * with the data.
+   */
   readonly notice?: string | undefined;
   /** A value for `JSON.stringify`. */
   json(): unknown;

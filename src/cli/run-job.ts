@@ -1,4 +1,7 @@
-/** Runs a long command: it shows progress, stops cleanly after Ctrl-C, and connects only if it needs a cluster. */
+/**
+ * Runs a long command: it shows progress, stops cleanly after Ctrl-C, and connects only if it needs a
+ * cluster.
+ */
 
 import type { Client } from "../client/client.ts";
 import { escapeControls } from "../lib/printable-text.ts";

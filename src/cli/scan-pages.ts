@@ -5,9 +5,9 @@ import { entriesReply, type Reply } from "./reply.ts";
 const PAGE_ENTRIES = 1000;
 
 /**
- * The reply to `scan`, in pages. A page is fetched once the one before it was shown, so a scan of any length needs the
- * memory of one page, and a slow reader slows the scan down. `limit`: the number of entries to show at most.
- * `noticeIfEmpty` accompanies a scan without entries.
+ * The reply to `scan`, in pages. A page is fetched once the one before it was shown, so a scan of any length
+ * needs the memory of one page, and a slow reader slows the scan down. `limit`: the number of entries to show
+ * at most. `noticeIfEmpty` accompanies a scan without entries.
  */
 export async function scanReply(
   scan: AsyncGenerator<KeyValue, void>,

@@ -1,8 +1,14 @@
-/** Splits a script into lines as it arrives. The encodings and line endings are those of `decodeText`, but invalid bytes remain detectable. */
+/**
+ * Splits a script into lines as it arrives. The encodings and line endings are those of `decodeText`, but
+ * invalid bytes remain detectable.
+ */
 import { isUtf8 } from "node:buffer";
 import { encodingOf } from "../lib/text-encoding.ts";
 
-/** A lone surrogate stands for invalid bytes: unlike U+FFFD, it cannot occur in valid text. `splitLine` rejects it. */
+/**
+ * A lone surrogate stands for invalid bytes: unlike U+FFFD, it cannot occur in valid text. `splitLine`
+ * rejects it.
+ */
 const INVALID = "\ud800";
 
 /** Marks the replacement characters of a lossy decoder as invalid input. */

@@ -18,8 +18,8 @@ export const GAP = 2;
 const LAST_WIDTH_MIN = 12;
 
 /**
- * An empty table, without borders so that more fits into a terminal of 80 x 24. In a narrow terminal it has fewer columns, and the last one
- * takes several lines.
+ * An empty table, without borders so that more fits into a terminal of 80 x 24. In a narrow terminal it has
+ * fewer columns, and the last one takes several lines.
  */
 export function plainTable(
   head: readonly string[],

@@ -1,6 +1,7 @@
 /**
- * The terminal of the prompt: `node:readline` for editing, and on top of it a hint behind the cursor, a search in the history (Ctrl-R), and
- * Ctrl-C, which cancels the command that runs, or else ends subscriptions.
+ * The terminal of the prompt: `node:readline` for editing, and on top of it a hint behind the cursor, a
+ * search in the history (Ctrl-R), and Ctrl-C, which cancels the command that runs, or else ends
+ * subscriptions.
  */
 import { createInterface, type Interface, type Key } from "node:readline";
 import { hintFor } from "./hints.ts";
@@ -14,7 +15,10 @@ const CLEAR_BELOW = "\x1b[J";
 const DIM = "\x1b[2m";
 const PLAIN = "\x1b[22m";
 
-/** The parts of readline that its types leave out. They are the same in Node and Bun, and used by other prompts too. */
+/**
+ * The parts of readline that its types leave out. They are the same in Node and Bun, and used by other
+ * prompts too.
+ */
 interface Editor extends Interface {
   line: string;
   cursor: number;
@@ -42,7 +46,10 @@ export class TerminalPrompt {
   #search: Search | undefined;
   /** Gets the next line: a question was asked. */
   #answer: ((line: string) => void) | undefined;
-  /** What was typed in answer to a question about a secret. It must not get into the editor, which has a history. */
+  /**
+   * What was typed in answer to a question about a secret. It must not get into the editor, which has a
+   * history.
+   */
   #secret: string | undefined;
 
   constructor(repl: Repl, historyPath: string) {
@@ -203,7 +210,10 @@ export class TerminalPrompt {
     process.stdout.write(`${DIM}${shown}${PLAIN}\x1b[${shown.length}D`);
   }
 
-  /** Handles a key while the history is searched. `false`: the key ends the search, and still does what it always does. */
+  /**
+   * Handles a key while the history is searched. `false`: the key ends the search, and still does what it
+   * always does.
+   */
   #searches(text: string | undefined, key: Key): boolean {
     const { query, at, lineBefore } = this.#search!;
     if (key.ctrl === true && key.name === "r") this.#find(query, at + 1, lineBefore);
@@ -219,7 +229,9 @@ export class TerminalPrompt {
     return true;
   }
 
-  /** Shows the first line of the history with `query`, from the index `from` on: the newest line is the first. */
+  /**
+   * Shows the first line of the history with `query`, from the index `from` on: the newest line is the first.
+   */
   #find(query: string, from: number, lineBefore: string): void {
     const { history } = this.#editor;
     const found =

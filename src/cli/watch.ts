@@ -20,8 +20,8 @@ export interface WatchParts {
 }
 
 /**
- * Shows the first reply, and asks again and again. On a terminal, the beginning of each reply takes the place of the one before. After a failure,
- * the last reply stays, below the error.
+ * Shows the first reply, and asks again and again. On a terminal, the beginning of each reply takes the place
+ * of the one before. After a failure, the last reply stays, below the error.
  */
 export async function watch(first: Reply, parts: WatchParts): Promise<void> {
   const { screen, write } = parts;

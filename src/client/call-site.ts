@@ -1,10 +1,10 @@
 /**
- * Errors of the client are created when an answer arrives, and their stack is the client's own. What helps is the line of the program that
- * made the call.
+ * Errors of the client are created when an answer arrives, and their stack is the client's own. What helps is
+ * the line of the program that made the call.
  *
- * Node and Bun add the functions that wait for a promise to the stack of an error, at no cost for calls that succeed. But Bun leaves out the
- * top level of a module. So there the stack is also taken when a call starts, which costs about 0.3 µs: only for a call while no other is
- * under way.
+ * Node and Bun add the functions that wait for a promise to the stack of an error, at no cost for calls that
+ * succeed. But Bun leaves out the top level of a module. So there the stack is also taken when a call starts,
+ * which costs about 0.3 µs: only for a call while no other is under way.
  */
 import type { FlotillaError } from "./errors.ts";
 
@@ -25,7 +25,10 @@ export function atCaller(error: FlotillaError, site: Error | undefined): Flotill
   return error;
 }
 
-/** The frames after those of the client, which is one file in the package. A program may be bundled with it: then all frames stay. */
+/**
+ * The frames after those of the client, which is one file in the package. A program may be bundled with it:
+ * then all frames stay.
+ */
 function userFrames({ stack = "" }: Error): readonly string[] {
   const frames = stack.split("\n").filter((line) => FRAME.test(line));
   const own = fileOf(frames[0] ?? "");

@@ -1,4 +1,7 @@
-/** Checks the arguments of a call before it reaches a session or a connection, which it shares with other calls. */
+/**
+ * Checks the arguments of a call before it reaches a session or a connection, which it shares with other
+ * calls.
+ */
 import { ProtocolError } from "../../protocol/errors.ts";
 import { ArgumentError, type Parser } from "../lib/arguments.ts";
 import { warnOnce } from "../lib/warn-once.ts";
@@ -15,7 +18,10 @@ export type AsyncMethodName<T> = {
     : never;
 }[keyof T];
 
-/** Wraps each asynchronous method of `prototype`, so that it receives parsed arguments and a wrong argument rejects the call. */
+/**
+ * Wraps each asynchronous method of `prototype`, so that it receives parsed arguments and a wrong argument
+ * rejects the call.
+ */
 export function checkMethods<T>(prototype: T, signatures: Record<AsyncMethodName<T>, Signature>): void {
   const methods = prototype as Record<string, Method>;
   for (const [name, signature] of Object.entries<Signature>(signatures)) {
@@ -46,7 +52,10 @@ function checked(name: string, method: Method, signature: Signature): Method {
   };
 }
 
-/** Turns the error of a parser into a `FlotillaError`. An exception of the caller's own iterator or getter stays as it is. */
+/**
+ * Turns the error of a parser into a `FlotillaError`. An exception of the caller's own iterator or getter
+ * stays as it is.
+ */
 export function rejectionFor(method: string, error: unknown): unknown {
   if (!(error instanceof ArgumentError || error instanceof ProtocolError)) return error;
   const code = error instanceof ProtocolError ? error.error : "BAD_REQUEST";

@@ -8,10 +8,10 @@
  * client.close();
  * ```
  *
- * The client keeps a topology with the leader of each shard (`topology-cache.ts`) and sends each request directly to the
- * leader, on one connection per node (`connection.ts`). It follows redirects, and retries a request until its deadline if that
- * is safe (`request-runner.ts`). Sessions number the writes, so that a write happens once even if it was sent twice
- * (`session.ts`).
+ * The client keeps a topology with the leader of each shard (`topology-cache.ts`) and sends each request
+ * directly to the leader, on one connection per node (`connection.ts`). It follows redirects, and retries a
+ * request until its deadline if that is safe (`request-runner.ts`). Sessions number the writes, so that a
+ * write happens once even if it was sent twice (`session.ts`).
  *
  * One node sends the topology again whenever it changes. Redirects correct it where that node is behind.
  */

@@ -98,8 +98,9 @@ const SILENCE_MS = 2000;
 const SESSION_WINDOW = 1024;
 
 /**
- * A client of one cluster. Thousands of calls may run at the same time, since requests are pipelined. Promises reject only with
- * `FlotillaError`. Do not change bytes that you pass in before the promise settles. Returned bytes belong to the caller.
+ * A client of one cluster. Thousands of calls may run at the same time, since requests are pipelined.
+ * Promises reject only with `FlotillaError`. Do not change bytes that you pass in before the promise settles.
+ * Returned bytes belong to the caller.
  */
 export class Client {
   static {
@@ -135,7 +136,10 @@ export class Client {
     this.#quorum = keyspace?.quorum;
   }
 
-  /** For the commands of `flotilla` whose requests the library does not offer. The package exports `Client` only as a type. */
+  /**
+   * For the commands of `flotilla` whose requests the library does not offer. The package exports `Client`
+   * only as a type.
+   */
   static runnerOf(client: Client): RequestRunner {
     return client.#runner;
   }
@@ -163,7 +167,10 @@ export class Client {
     return client.#commands.open(client.#keyspace, route, greeting, listener);
   }
 
-  /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */
+  /**
+   * Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once
+   * if every address refuses the connection or fails with TLS.
+   */
   static async open(options: ClientOptions, env: ClientEnv): Promise<Client> {
     const site = callSite();
     if (options.addresses.length === 0) {
@@ -177,7 +184,8 @@ export class Client {
       const { code, message } = runner.connectFailure ?? (error as FlotillaError);
       runner.close();
       const where = options.addresses.join(", ");
-      // The error gets no `cause`. The message already includes its text, and programs would print it with the client's internal stack.
+      // The error gets no `cause`. The message already includes its text, and programs would print it with
+      // the client's internal stack.
       throw atCaller(
         new FlotillaError(code, `cannot connect to a cluster at ${where}: ${message}`, "notDone"),
         site,
@@ -187,9 +195,10 @@ export class Client {
   }
 
   /**
-   * A client for the keys of another keyspace. It shares connections and sessions with this one, and closing either closes both.
-   * Rejects with NO_KEYSPACE if there is no such keyspace. The name is resolved only here: once the keyspace is dropped, requests
-   * on its keys fail with NO_KEYSPACE, even if a new keyspace has the same name.
+   * A client for the keys of another keyspace. It shares connections and sessions with this one, and closing
+   * either closes both. Rejects with NO_KEYSPACE if there is no such keyspace. The name is resolved only
+   * here: once the keyspace is dropped, requests on its keys fail with NO_KEYSPACE, even if a new keyspace
+   * has the same name.
    */
   async keyspace(name: string): Promise<Client> {
     if (isDefaultKeyspace(name)) return new Client(this.#runner, this.#commands, this.#feeds);
@@ -224,16 +233,17 @@ export class Client {
   }
 
   /**
-   * Changes the default consistency levels for the reads and writes of a leaderless keyspace. An omitted level stays unchanged. Rejects
-   * with BAD_REQUEST for a keyspace of the mode `raft`.
+   * Changes the default consistency levels for the reads and writes of a leaderless keyspace. An omitted
+   * level stays unchanged. Rejects with BAD_REQUEST for a keyspace of the mode `raft`.
    */
   changeKeyspace(name: string, levels: Pick<KeyspaceOptions, "read" | "write"> = {}): Promise<Keyspace> {
     return changeKeyspace(this.#runner, name, levels);
   }
 
   /**
-   * Sets the size limit of a keyspace of the mode `raft`, or removes it with `null`. An evicting limit below the present size deletes keys at
-   * once. The name may be that of a Redis database, 0 to 15, even before its first use.
+   * Sets the size limit of a keyspace of the mode `raft`, or removes it with `null`. An evicting limit below
+   * the present size deletes keys at once. The name may be that of a Redis database, 0 to 15, even before its
+   * first use.
    */
   limitKeyspace(
     name: string,
@@ -242,7 +252,10 @@ export class Client {
     return limitKeyspace(this.#runner, name, limit?.bytes ?? 0, limit?.whenFull ?? "refuse");
   }
 
-  /** The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. It is empty while all nodes are older than 0.5.0. */
+  /**
+   * The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. It is empty while all
+   * nodes are older than 0.5.0.
+   */
   keyspaceUsage(): Promise<readonly KeyspaceUsage[]> {
     return currentUsage(
       () => this.status(),
@@ -250,7 +263,9 @@ export class Client {
     );
   }
 
-  /** Deletes a keyspace with all of its keys. Resolves when that is committed; the nodes free the space later. */
+  /**
+   * Deletes a keyspace with all of its keys. Resolves when that is committed; the nodes free the space later.
+   */
   dropKeyspace(name: string): Promise<void> {
     return dropKeyspace(this.#runner, name);
   }
@@ -281,7 +296,8 @@ export class Client {
   }
 
   /**
-   * Sets `key`. `false`: the condition did not hold, and nothing was written. Rejects with BAD_REQUEST if the options are invalid.
+   * Sets `key`. `false`: the condition did not hold, and nothing was written. Rejects with BAD_REQUEST if the
+   * options are invalid.
    */
   put(key: Bytes, value: Bytes, options?: PutOptions & WriteOptions): Promise<boolean> {
     const keyBytes = toBytes(key);
@@ -306,19 +322,25 @@ export class Client {
   }
 
   /**
-   * In how many milliseconds `key` expires, by the clock of its shard's leader. Infinity: it never does; `undefined`: there is no
-   * such key.
+   * In how many milliseconds `key` expires, by the clock of its shard's leader. Infinity: it never does;
+   * `undefined`: there is no such key.
    */
   ttl(key: Bytes, options?: ReadOptions): Promise<number | undefined> {
     return this.#ttl(key, "left", options);
   }
 
-  /** When `key` expires, in milliseconds since the Unix epoch. Infinity: never; `undefined`: there is no such key. */
+  /**
+   * When `key` expires, in milliseconds since the Unix epoch. Infinity: never; `undefined`: there is no such
+   * key.
+   */
   expiresAt(key: Bytes, options?: ReadOptions): Promise<number | undefined> {
     return this.#ttl(key, "at", options);
   }
 
-  /** Makes `key` expire `ttlMs` milliseconds from now, or at the time `{ expiresAtMs }`. `false`: there is no such key. */
+  /**
+   * Makes `key` expire `ttlMs` milliseconds from now, or at the time `{ expiresAtMs }`. `false`: there is no
+   * such key.
+   */
   expire(key: Bytes, ttlMs: number | Omit<ExpiryOptions, "keepTtl">): Promise<boolean> {
     const change = expiryOf(typeof ttlMs === "number" ? { ttlMs } : ttlMs);
     if (typeof change === "string") return refused("BAD_REQUEST", `cannot set a deadline: ${change}`);
@@ -340,8 +362,8 @@ export class Client {
   }
 
   /**
-   * Adds `delta` (default 1) to the decimal integer in `key`, and returns the sum. A missing key counts as 0. Rejects with
-   * NOT_AN_INTEGER if the value or the sum is no integer of 64 bits.
+   * Adds `delta` (default 1) to the decimal integer in `key`, and returns the sum. A missing key counts as 0.
+   * Rejects with NOT_AN_INTEGER if the value or the sum is no integer of 64 bits.
    */
   increment(key: Bytes, delta: bigint | number = 1n, options?: WriteOptions): Promise<bigint> {
     const bytes = toBytes(key);
@@ -354,8 +376,8 @@ export class Client {
   }
 
   /**
-   * Sets `key` to `value` if its value is `expected`. `undefined` stands for a missing key in both, so this can also create and
-   * delete. `false`: the value was another one, and nothing was written.
+   * Sets `key` to `value` if its value is `expected`. `undefined` stands for a missing key in both, so this
+   * can also create and delete. `false`: the value was another one, and nothing was written.
    */
   compareAndSet(key: Bytes, expected: Bytes | undefined, value: Bytes | undefined): Promise<boolean> {
     const bytes = toBytes(key);
@@ -369,8 +391,8 @@ export class Client {
   }
 
   /**
-   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. If the keys belong to several groups, the
-   * result has the revision 0.
+   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. If the keys belong
+   * to several groups, the result has the revision 0.
    */
   compareAndRun(request: ConditionalOperations): Promise<TransactionResult> {
     // `checkMethods` has converted the argument.
@@ -378,14 +400,17 @@ export class Client {
   }
 
   /**
-   * Runs `body` as a serializable transaction, and returns its result. If another write changes a key that `body` has read, it runs
-   * again, so it must have no other effects. If it throws, nothing is written.
+   * Runs `body` as a serializable transaction, and returns its result. If another write changes a key that
+   * `body` has read, it runs again, so it must have no other effects. If it throws, nothing is written.
    */
   transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T> {
     return runTransaction(this.#keys, this.#runner, body, options as ParsedTransactionOptions | undefined);
   }
 
-  /** Waits for the lock `name`, and renews it until it is released: `await using lock = await store.lock("report")`. */
+  /**
+   * Waits for the lock `name`, and renews it until it is released: `await using lock = await
+   * store.lock("report")`.
+   */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     return await new LockRequest(this, this.#runner, name, options).acquire();
   }
@@ -396,8 +421,8 @@ export class Client {
   }
 
   /**
-   * Sets all `entries`. With `atomic`, all are set or none. Otherwise that holds for the entries of each shard: an error may leave some
-   * shards written, and says how many.
+   * Sets all `entries`. With `atomic`, all are set or none. Otherwise that holds for the entries of each
+   * shard: an error may leave some shards written, and says how many.
    */
   async batch(entries: Iterable<readonly [key: Bytes, value: Bytes]>, options?: BatchOptions): Promise<void> {
     const all = toEntries(entries);
@@ -414,16 +439,16 @@ export class Client {
   }
 
   /**
-   * The values of `keys`, in the same order; `undefined` for missing keys and for collections. Each key is read by its own request, all at the same
-   * time.
+   * The values of `keys`, in the same order; `undefined` for missing keys and for collections. Each key is
+   * read by its own request, all at the same time.
    */
   getMany(keys: Iterable<Bytes>, options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     return getMany(this.#keys, Array.from(keys, toBytes), options?.consistency ?? "linearizable");
   }
 
   /**
-   * Sets any number of entries. Unlike `batch`, it splits what is too large for one request, so even the entries of one shard may
-   * not be set together. An error may leave some shards written, and says how many.
+   * Sets any number of entries. Unlike `batch`, it splits what is too large for one request, so even the
+   * entries of one shard may not be set together. An error may leave some shards written, and says how many.
    */
   putMany(entries: Iterable<readonly [key: Bytes, value: Bytes]>): Promise<void> {
     return putMany(this.#keys, toEntries(entries));
@@ -435,19 +460,20 @@ export class Client {
   }
 
   /**
-   * The entries of all shards in the byte order of their keys, fetched as the caller gets to them. Without `snapshot` they are not
-   * from one moment. To continue later or after an error, scan `after` the last key.
+   * The entries of all shards in the byte order of their keys, fetched as the caller gets to them. Without
+   * `snapshot` they are not from one moment. To continue later or after an error, scan `after` the last key.
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
     return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
   }
 
   /**
-   * Follows the changes of one `key`, of the keys with a `prefix`, or of all keys. The events of a key come in order, once and without
-   * gaps, also across failovers.
+   * Follows the changes of one `key`, of the keys with a `prefix`, or of all keys. The events of a key come
+   * in order, once and without gaps, also across failovers.
    *
    * ```ts
-   * for await (const event of store.watch({ prefix: "config/" })) console.log(event.kind, event.keyText, event.valueText);
+   * for await (const event of store.watch({ prefix: "config/" })) console.log(event.kind, event.keyText,
+   * event.valueText);
    * ```
    */
   watch(options?: WatchOptions): Watcher {
@@ -455,9 +481,10 @@ export class Client {
   }
 
   /**
-   * Runs a Redis command in this client's keyspace, as in `command(["HSET", "user:1", "name", "Ada"])`. Strings of the reply are text,
-   * and maps are objects. An error reply rejects, with Redis' text as the message. A blocking command waits as long as it asks for.
-   * Commands that change the state of a connection, such as MULTI and SUBSCRIBE, are refused.
+   * Runs a Redis command in this client's keyspace, as in `command(["HSET", "user:1", "name", "Ada"])`.
+   * Strings of the reply are text, and maps are objects. An error reply rejects, with Redis' text as the
+   * message. A blocking command waits as long as it asks for. Commands that change the state of a connection,
+   * such as MULTI and SUBSCRIBE, are refused.
    */
   async command<Reply = TextReply>(
     args: readonly CommandArgument[],
@@ -508,8 +535,8 @@ export class Client {
   }
 
   /**
-   * Creates or changes a user by the rules of Redis' ACL SETUSER, for example `["on", ">password", "~app:*", "+@read"]`. Rejects with
-   * BAD_REQUEST if one is invalid.
+   * Creates or changes a user by the rules of Redis' ACL SETUSER, for example `["on", ">password", "~app:*",
+   * "+@read"]`. Rejects with BAD_REQUEST if one is invalid.
    */
   async setUser(name: string, rules: readonly string[]): Promise<void> {
     await this.#runner.run({ kind: "changeUser", user: name, rules, forwarded: false }, BOOLEAN, "any");
@@ -536,14 +563,18 @@ export class Client {
   }
 
   /**
-   * Lifts or restores the cluster's requirement of authentication or TLS. Each node enforces a lifted requirement until it is restarted
-   * with `--no-require-auth` or `--no-require-tls`. Restoring rejects with BAD_REQUEST unless all members enforce it.
+   * Lifts or restores the cluster's requirement of authentication or TLS. Each node enforces a lifted
+   * requirement until it is restarted with `--no-require-auth` or `--no-require-tls`. Restoring rejects with
+   * BAD_REQUEST unless all members enforce it.
    */
   async setRequirement(name: "auth" | "tls", isRequired: boolean): Promise<void> {
     await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
   }
 
-  /** Splits a Raft group so that a new group begins at `shard`. Groups never merge. `force` splits a pinned group too. */
+  /**
+   * Splits a Raft group so that a new group begins at `shard`. Groups never merge. `force` splits a pinned
+   * group too.
+   */
   async splitGroup(shard: number, options: { readonly force?: boolean } = {}): Promise<void> {
     await this.#runner.run(
       { kind: "splitGroup", at: shardId(shard), isForced: options.force === true, forwarded: false },
@@ -558,8 +589,9 @@ export class Client {
   }
 
   /**
-   * Sets the number of voters of every Raft group. Resolves when that is committed, before the replicas move, with warnings: for example,
-   * that the groups will split permanently. `dryRun` changes nothing, and returns the same warnings.
+   * Sets the number of voters of every Raft group. Resolves when that is committed, before the replicas move,
+   * with warnings: for example, that the groups will split permanently. `dryRun` changes nothing, and returns
+   * the same warnings.
    */
   async setReplicas(
     replicas: number,
@@ -575,7 +607,10 @@ export class Client {
     return (text ?? "").split("\n").filter((line) => line !== "");
   }
 
-  /** Moves all replicas of a node to others; the node stays a member. Resolves when that is committed, before the replicas move. */
+  /**
+   * Moves all replicas of a node to others; the node stays a member. Resolves when that is committed, before
+   * the replicas move.
+   */
   drainNode(node: string): Promise<boolean> {
     return this.#changeMember("drain", node, "");
   }
@@ -586,8 +621,8 @@ export class Client {
   }
 
   /**
-   * Removes a node forever: its replicas move to others, and its id can't be used again. Resolves when that is committed; `status`
-   * shows the progress of the replicas.
+   * Removes a node forever: its replicas move to others, and its id can't be used again. Resolves when that
+   * is committed; `status` shows the progress of the replicas.
    */
   removeNode(node: string): Promise<boolean> {
     return this.#changeMember("remove", node, "");
@@ -599,37 +634,42 @@ export class Client {
   }
 
   /**
-   * Adds a learner of `shard` (default: of every shard) on `node`. It serves stale reads, and stays a learner until it is promoted
-   * or removed, or the node is drained. Resolves when the shard's leader has begun to send it the data.
+   * Adds a learner of `shard` (default: of every shard) on `node`. It serves stale reads, and stays a learner
+   * until it is promoted or removed, or the node is drained. Resolves when the shard's leader has begun to
+   * send it the data.
    */
   addReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("add", node, options.shard);
   }
 
   /**
-   * Makes the learner of `shard` (default: of every shard) on `node` a voter, once it has caught up. It replaces another voter if
-   * the shard has enough. Resolves when it is a voter. The cluster may still move voters later to balance them.
+   * Makes the learner of `shard` (default: of every shard) on `node` a voter, once it has caught up. It
+   * replaces another voter if the shard has enough. Resolves when it is a voter. The cluster may still move
+   * voters later to balance them.
    */
   promoteReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("promote", node, options.shard);
   }
 
-  /** Makes the voter of `shard` (default: of every shard) on `node` a learner. Another node becomes a voter instead. */
+  /**
+   * Makes the voter of `shard` (default: of every shard) on `node` a learner. Another node becomes a voter
+   * instead.
+   */
   demoteReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("demote", node, options.shard);
   }
 
   /**
-   * Removes the replica of `shard` on `node`; another node replaces a voter. Without `shard` it removes all learners on `node`
-   * (`drainNode` also moves the voters).
+   * Removes the replica of `shard` on `node`; another node replaces a voter. Without `shard` it removes all
+   * learners on `node` (`drainNode` also moves the voters).
    */
   removeReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("remove", node, options.shard);
   }
 
   /**
-   * The current and planned moves of replicas. The cluster moves replicas by itself; without `dryRun` it looks for necessary moves
-   * at once.
+   * The current and planned moves of replicas. The cluster moves replicas by itself; without `dryRun` it
+   * looks for necessary moves at once.
    */
   rebalance(options: { readonly dryRun?: boolean } = {}): Promise<PlacementStatus> {
     return this.#runner.run(
@@ -640,8 +680,8 @@ export class Client {
   }
 
   /**
-   * Runs an anti-entropy repair of all leaderless keyspaces, in one shard or in all. Nodes also do that periodically. Resolves when a
-   * repair that began after the call has reached every replica that it can.
+   * Runs an anti-entropy repair of all leaderless keyspaces, in one shard or in all. Nodes also do that
+   * periodically. Resolves when a repair that began after the call has reached every replica that it can.
    */
   repair(
     options: {
@@ -666,7 +706,10 @@ export class Client {
     return this.#runner.run({ ...node, kind: "join", forwarded: false }, JOINED, "any");
   }
 
-  /** Transfers the leadership of `shard` to the node `to`; without `shard`, of all shards that the node at `address` leads. */
+  /**
+   * Transfers the leadership of `shard` to the node `to`; without `shard`, of all shards that the node at
+   * `address` leads.
+   */
   transferLeader(
     to: string,
     options: { readonly shard?: number; readonly address?: string } = {},
@@ -687,7 +730,9 @@ export class Client {
     return this.#toShard({ kind: "explain", key: bytes, consistency }, bytes, EXPLANATION);
   }
 
-  /** The state of a node's replica of `shard` (default: of the system group), and the last entries of its log. */
+  /**
+   * The state of a node's replica of `shard` (default: of the system group), and the last entries of its log.
+   */
   groupLog(
     options: { readonly shard?: number; readonly address?: string; readonly limit?: number } = {},
   ): Promise<GroupLogStatus> {
@@ -697,8 +742,9 @@ export class Client {
   }
 
   /**
-   * Makes the node at `address` exclude the nodes `lost` permanently, and continue `groups` (0: the system group, otherwise a shard's
-   * number plus 1) from its own replicas alone. `cli recover` chooses the groups so that no data is lost that a surviving node still has.
+   * Makes the node at `address` exclude the nodes `lost` permanently, and continue `groups` (0: the system
+   * group, otherwise a shard's number plus 1) from its own replicas alone. `cli recover` chooses the groups
+   * so that no data is lost that a surviving node still has.
    */
   recover(address: string, lost: readonly NodeId[], groups: readonly number[]): Promise<boolean> {
     return this.#runner.run({ kind: "recover", lost, groups: groups.map(groupId) }, BOOLEAN, { address });

@@ -29,7 +29,10 @@ type Location = Partial<ClusterUrl> & Pick<ClusterUrl, "addresses">;
 
 const METHOD = "connect";
 const ADDRESS_FORMS = "host:port or a URL";
-/** About three days. Timers fire at once beyond 2^31 ms, and a login waits several times as long as connecting. */
+/**
+ * About three days. Timers fire at once beyond 2^31 ms, and a login waits several times as long as
+ * connecting.
+ */
 const TIMEOUT_MS_MAX = 2 ** 28;
 /** A session allocates a byte for each write of its window. */
 const SESSION_WINDOW_MAX = 2 ** 30;

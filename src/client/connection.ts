@@ -1,10 +1,11 @@
 /**
- * The client's connection to a node. It connects at the first request, and again at the next request after it was lost. Requests
- * are pipelined: those of one turn of the event loop are sent together, and answers arrive in any order.
+ * The client's connection to a node. It connects at the first request, and again at the next request after it
+ * was lost. Requests are pipelined: those of one turn of the event loop are sent together, and answers arrive
+ * in any order.
  *
- * A node whose process hangs or whose host is gone looks like a slow one. So the connection pings a node that is silent while calls
- * wait. After `quietMs` of silence, calls that another node can serve are sent there. After `silenceMs` the connection counts as
- * lost.
+ * A node whose process hangs or whose host is gone looks like a slow one. So the connection pings a node that
+ * is silent while calls wait. After `quietMs` of silence, calls that another node can serve are sent there.
+ * After `silenceMs` the connection counts as lost.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
@@ -31,7 +32,10 @@ export interface ConnectionOwner {
   answered(pending: PendingRequest, response: ClientResponse): void;
   /** The connection failed. `sent`: the node may have received the request; `false`: it was never sent. */
   undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
-  /** `address` has been silent for `quietMs`. The owner may `forget` the request here and send it to another node. */
+  /**
+   * `address` has been silent for `quietMs`. The owner may `forget` the request here and send it to another
+   * node.
+   */
   quiet(pending: PendingRequest, address: string): void;
   /** The node has sent a new topology to a subscriber. */
   pushed(response: ClientResponse, address: string): void;
@@ -61,8 +65,9 @@ export interface ConnectionOptions {
 /** After a failure, calls fail at once for this long, instead of trying to connect again. */
 const RECONNECT_AFTER_MS = 40;
 /**
- * While an attempt to connect is not answered, another one begins this often. The operating system repeats a lost first packet only
- * after a second, and then less and less often, so it notices late that a cut link works again.
+ * While an attempt to connect is not answered, another one begins this often. The operating system repeats a
+ * lost first packet only after a second, and then less and less often, so it notices late that a cut link
+ * works again.
  */
 const REDIAL_MS = 250;
 /** The weight of the latest measurement in the average round trip time. */
@@ -104,7 +109,10 @@ export class NodeConnection implements ConnectionHandler {
   #silenceTimer: Timer | undefined;
   /** How long the node has been silent while calls wait. */
   #silentMs = 0;
-  /** Set while only watchers are waiting. The next check for silence then comes after `REST_MS`, which is later than usual. */
+  /**
+   * Set while only watchers are waiting. The next check for silence then comes after `REST_MS`, which is
+   * later than usual.
+   */
   #isResting = false;
   #quiet = false;
   #wasReady = false;
@@ -123,7 +131,10 @@ export class NodeConnection implements ConnectionHandler {
     this.#owner = owner;
   }
 
-  /** Whether the last attempt to connect failed, the connection was lost, or the node is silent. Others should be asked first. */
+  /**
+   * Whether the last attempt to connect failed, the connection was lost, or the node is silent. Others should
+   * be asked first.
+   */
   get isDown(): boolean {
     return this.#quiet || (this.#state !== "ready" && this.#failedMs !== Number.NEGATIVE_INFINITY);
   }
@@ -133,7 +144,10 @@ export class NodeConnection implements ConnectionHandler {
     return this.#wasReady;
   }
 
-  /** Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two sides do not match. */
+  /**
+   * Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two
+   * sides do not match.
+   */
   get connectFailure(): ConnectFailure | undefined {
     const failure = this.#failure;
     if (this.#state !== "none") return undefined;
@@ -159,7 +173,10 @@ export class NodeConnection implements ConnectionHandler {
     if (this.#state === "none") this.#connect();
   }
 
-  /** Sends a request, after connecting if necessary. It may call the owner's `undelivered` or `unsendable` at once. */
+  /**
+   * Sends a request, after connecting if necessary. It may call the owner's `undelivered` or `unsendable` at
+   * once.
+   */
   send(pending: PendingRequest): void {
     if (this.#state === "none") this.#connect();
     if (this.#state === "ready") {
@@ -301,7 +318,8 @@ export class NodeConnection implements ConnectionHandler {
   }
 
   /**
-   * Handles the response to the login. A retry cannot fix a wrong password, so in that case all waiting calls fail with the node's error.
+   * Handles the response to the login. A retry cannot fix a wrong password, so in that case all waiting calls
+   * fail with the node's error.
    */
   #readLogin(frame: Frame): void {
     const response = decodeResponse(frame);
@@ -331,7 +349,8 @@ export class NodeConnection implements ConnectionHandler {
     try {
       encodeRequest(this.#writer, pending.request, requestId);
     } catch (error) {
-      // Checked arguments can still fail, for example if the caller has transferred their buffer to a worker since.
+      // Checked arguments can still fail, for example if the caller has transferred their buffer to a worker
+      // since.
       this.#owner.unsendable(
         pending,
         error instanceof ProtocolError ? error : new ProtocolError("BAD_REQUEST", String(error)),
@@ -415,7 +434,8 @@ export class NodeConnection implements ConnectionHandler {
   #watchForSilence(): void {
     const { quietMs, silenceMs } = this.#options;
     const intervalMs = Math.min(quietMs, silenceMs) / 2;
-    // Watchers wait all the time, so a node that has only their calls gets fewer pings, as long as it answers them.
+    // Watchers wait all the time, so a node that has only their calls gets fewer pings, as long as it answers
+    // them.
     this.#isResting = this.#silentMs === 0 && !this.#quiet && this.#hasOnlyWatchers();
     this.#silenceTimer = this.#env.clock.timer(this.#isResting ? REST_MS : intervalMs, () => {
       this.#silenceTimer = undefined;
@@ -425,8 +445,9 @@ export class NodeConnection implements ConnectionHandler {
         return;
       }
       const queuedBytes = this.#connection!.queuedBytes;
-      // Count silence in timer intervals, not by the clock. Otherwise a pause of this process, in which it can't receive answers, would
-      // look like a silent node. A node that accepts bytes of a large request is not silent either.
+      // Count silence in timer intervals, not by the clock. Otherwise a pause of this process, in which it
+      // can't receive answers, would look like a silent node. A node that accepts bytes of a large request is
+      // not silent either.
       if (queuedBytes < this.#queuedBytes) this.#silentMs = 0;
       else this.#silentMs += intervalMs;
       this.#queuedBytes = queuedBytes;

@@ -9,11 +9,11 @@ export interface Deadlined {
 }
 
 /**
- * Calls `expired` for items whose deadline passes. The items are a linked list, sorted by deadline. All requests have the same
- * timeout, so a new one goes to the end, and adding and removing are cheap.
+ * Calls `expired` for items whose deadline passes. The items are a linked list, sorted by deadline. All
+ * requests have the same timeout, so a new one goes to the end, and adding and removing are cheap.
  *
- * One timer serves all items. It stays as it is when its item is removed early, which is the usual case: it then finds nothing
- * expired, and is set again for the first item.
+ * One timer serves all items. It stays as it is when its item is removed early, which is the usual case: it
+ * then finds nothing expired, and is set again for the first item.
  */
 export class Deadlines<T extends Deadlined> {
   readonly #clock: Clock;

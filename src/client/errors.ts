@@ -1,12 +1,15 @@
 import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
 
-/** What a failed write did. `notDone`: nothing, and it never will. `unknown`: it may have happened, or may still happen. */
+/**
+ * What a failed write did. `notDone`: nothing, and it never will. `unknown`: it may have happened, or may
+ * still happen.
+ */
 export type Outcome = "notDone" | "unknown";
 
 /**
- * A failed request. `code` is one of the protocol's errors. `retryable`: the same request may succeed later. `outcome`: whether a
- * write or an administrative change may have happened nevertheless; for reads always `notDone`. The client has already retried the
- * request as often as was safe.
+ * A failed request. `code` is one of the protocol's errors. `retryable`: the same request may succeed later.
+ * `outcome`: whether a write or an administrative change may have happened nevertheless; for reads always
+ * `notDone`. The client has already retried the request as often as was safe.
  */
 export class FlotillaError extends Error {
   override readonly name = "FlotillaError";

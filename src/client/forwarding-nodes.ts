@@ -1,6 +1,7 @@
 /**
- * Behind a forwarded port or a load balancer, a client cannot reach the addresses that the nodes advertise. A node that redirects
- * the client to such an address is asked to forward requests instead, as it does for Redis clients.
+ * Behind a forwarded port or a load balancer, a client cannot reach the addresses that the nodes advertise. A
+ * node that redirects the client to such an address is asked to forward requests instead, as it does for
+ * Redis clients.
  */
 export class ForwardingNodes {
   /** Includes nodes before version 0.3.0, which reject the request, so that each connection is asked once. */

@@ -22,8 +22,9 @@ export function listKeyspaces(
 /**
  * Resolves a name for requests on keys. Rejects with NO_KEYSPACE if there is no such keyspace.
  *
- * Leaderless keyspaces and stale reads work while the system group has no majority, so the list of a single node is the fallback. That
- * is safe because ids are never reused. Only the system group can tell that a keyspace does not exist.
+ * Leaderless keyspaces and stale reads work while the system group has no majority, so the list of a single
+ * node is the fallback. That is safe because ids are never reused. Only the system group can tell that a
+ * keyspace does not exist.
  */
 export function findKeyspace(runner: RequestRunner, name: string): Promise<Keyspace> {
   return new Promise((resolve, reject) => {

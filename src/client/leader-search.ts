@@ -1,7 +1,9 @@
 import type { Clock, Timer } from "../env/env.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
-/** The interval is this share of the time waited so far, so polling adds little to a failover of any length. */
+/**
+ * The interval is this share of the time waited so far, so polling adds little to a failover of any length.
+ */
 const INTERVAL_SHARE = 0.05;
 const INTERVAL_MS_MIN = 3;
 const INTERVAL_MS_MAX = 250;
@@ -9,8 +11,8 @@ const INTERVAL_MS_MAX = 250;
 const PROBES_MAX = 128;
 
 /**
- * The requests that wait for a leader. While there are any, `look` is called again and again. One look serves all of them, so the
- * client can look more often than each call could be retried.
+ * The requests that wait for a leader. While there are any, `look` is called again and again. One look serves
+ * all of them, so the client can look more often than each call could be retried.
  */
 export class LeaderSearch {
   readonly #clock: Clock;

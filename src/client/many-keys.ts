@@ -1,6 +1,6 @@
 /**
- * Calls with many keys. The keys belong to many shards, so each call sends many requests at once, each to the leader of its shard.
- * The requests to one node are sent together. Only an atomic batch is not divided.
+ * Calls with many keys. The keys belong to many shards, so each call sends many requests at once, each to the
+ * leader of its shard. The requests to one node are sent together. Only an atomic batch is not divided.
  */
 import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type Consistency, type KeyValue, NO_SESSION } from "../../protocol/messages.ts";
@@ -10,7 +10,10 @@ import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
 import type { Route } from "./pending-request.ts";
 
-/** Most bytes of keys and values in one batch, well below the limit of a frame. A single larger entry is allowed. */
+/**
+ * The maximum number of bytes of keys and values in one batch, well below the limit of a frame. A single
+ * larger entry is allowed.
+ */
 const PART_BYTES = 4 * 1024 * 1024;
 
 /** The values of `keys`, in the same order. Each key is read by its own request. */
@@ -47,7 +50,10 @@ export async function deleteMany(runner: KeyRunner, keys: readonly Uint8Array[])
   return results.filter((result) => result.status === "fulfilled" && result.value).length;
 }
 
-/** Divides entries by shard, since a batch over several shards would pin its Raft group or need the coordinator. The order within a shard stays. */
+/**
+ * Divides entries by shard, since a batch over several shards would pin its Raft group or need the
+ * coordinator. The order within a shard stays.
+ */
 export function byShard(
   entries: readonly KeyValue[],
   runner: Pick<KeyRunner, "shards" | "slotOf">,

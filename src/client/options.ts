@@ -2,7 +2,10 @@
 import type { Consistency, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../protocol/messages.ts";
 import type { Bytes } from "./bytes.ts";
 
-/** `host:port`, several of them in an array or separated by commas, or a `flotilla://`, `redis://` or `rediss://` URL. */
+/**
+ * `host:port`, several of them in an array or separated by commas, or a `flotilla://`, `redis://` or
+ * `rediss://` URL.
+ */
 export type ClusterLocation = string | readonly string[];
 
 export interface ConnectOptions extends Omit<ClientOptions, "addresses"> {
@@ -14,8 +17,8 @@ export interface ClientOptions {
   /** `host:port` of one or more nodes. The client learns the other nodes from them. */
   readonly addresses: readonly string[];
   /**
-   * Encrypts all connections. `true`: trusts the authorities of the system. `ca`: PEM text of the authorities to trust instead; `cert` and
-   * `key`: the client's own certificate. Default: no encryption.
+   * Encrypts all connections. `true`: trusts the authorities of the system. `ca`: PEM text of the authorities
+   * to trust instead; `cert` and `key`: the client's own certificate. Default: no encryption.
    */
   readonly tls?: boolean | ClientTls;
   /** The user for which the client acts. Default: that of its certificate, or the user `default`. */
@@ -25,16 +28,22 @@ export interface ClientOptions {
   readonly requestTimeoutMs?: number;
   /** The timeout for connecting to a node. Default 1000 ms. */
   readonly connectTimeoutMs?: number;
-  /** When a node has been silent for this long, reads that wait for it are sent to another node. Default 300 ms. */
+  /**
+   * When a node has been silent for this long, reads that wait for it are sent to another node. Default 300
+   * ms.
+   */
   readonly quietMs?: number;
-  /** When a node has been silent for this long while requests wait, its connection is closed. Default 2000 ms. */
+  /**
+   * When a node has been silent for this long while requests wait, its connection is closed. Default 2000 ms.
+   */
   readonly silenceMs?: number;
   /**
-   * Use sessions, so that a write happens once even if it was sent again after a lost answer. Default true. Without sessions a
-   * write whose answer is lost fails with the outcome `unknown`, but the first write to each shard is faster.
+   * Use sessions, so that a write happens once even if it was sent again after a lost answer. Default true.
+   * Without sessions a write whose answer is lost fails with the outcome `unknown`, but the first write to
+   * each shard is faster.
    */
   readonly sessions?: boolean;
-  /** Most unanswered writes of a session; further writes wait. Default 1024. */
+  /** The maximum number of unanswered writes of a session; further writes wait. Default 1024. */
   readonly sessionWindow?: number;
 }
 
@@ -49,9 +58,10 @@ export interface ClientTls {
 
 export interface ReadOptions {
   /**
-   * `linearizable` (default): reads the latest acknowledged write. `lease`: the same and faster, if the cluster was started with a
-   * bound on clock drift and no clock exceeds it. `stale`: reads from a near replica, which may be behind. In a leaderless keyspace:
-   * how many replicas have to answer (`one`, `quorum`, `all` or a number); default: as the keyspace says.
+   * `linearizable` (default): reads the latest acknowledged write. `lease`: the same and faster, if the
+   * cluster was started with a bound on clock drift and no clock exceeds it. `stale`: reads from a near
+   * replica, which may be behind. In a leaderless keyspace: how many replicas have to answer (`one`,
+   * `quorum`, `all` or a number); default: as the keyspace says.
    */
   readonly consistency?: Consistency;
 }
@@ -67,27 +77,35 @@ export interface WriteOptions {
 export interface KeyspaceOptions {
   /** `raft` (default): linearizable; `quorum`: leaderless, any replica takes reads and writes. */
   readonly mode?: KeyspaceMode;
-  /** Of a leaderless keyspace: how many replicas answer a read or a write that does not say so itself. Default `quorum`. */
+  /**
+   * Of a leaderless keyspace: how many replicas answer a read or a write that does not say so itself. Default
+   * `quorum`.
+   */
   readonly read?: QuorumLevel;
   readonly write?: QuorumLevel;
   /**
-   * Of a leaderless keyspace, what becomes of concurrent writes. `lww` (default): the last writer wins; `siblings`: all values stay until a
-   * client has seen them; `counter`: values are numbers, and increments add up.
+   * Of a leaderless keyspace, what becomes of concurrent writes. `lww` (default): the last writer wins;
+   * `siblings`: all values stay until a client has seen them; `counter`: values are numbers, and increments
+   * add up.
    */
   readonly conflicts?: QuorumSettings["conflicts"];
   /**
-   * Of a leaderless keyspace: acknowledge writes although too few replicas answer, as long as one does. It keeps the writes for the others, and loses them with its
-   * disk. Default false.
+   * Of a leaderless keyspace: acknowledge writes although too few replicas answer, as long as one does. It
+   * keeps the writes for the others, and loses them with its disk. Default false.
    */
   readonly sloppy?: boolean;
-  /** All keys lie in one shard, so its transactions never need the coordinator. Not of a leaderless keyspace. Default false. */
+  /**
+   * All keys lie in one shard, so its transactions never need the coordinator. Not of a leaderless keyspace.
+   * Default false.
+   */
   readonly colocated?: boolean;
 }
 
 export interface BatchOptions {
   /**
-   * Write all entries or none. While the cluster has one Raft group, keys of several shards pin the group: it no longer splits by itself.
-   * With several groups, the batch is fastest if its keys share a hash tag. Default false.
+   * Write all entries or none. While the cluster has one Raft group, keys of several shards pin the group: it
+   * no longer splits by itself. With several groups, the batch is fastest if its keys share a hash tag.
+   * Default false.
    */
   readonly atomic?: boolean;
 }

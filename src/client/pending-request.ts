@@ -12,19 +12,24 @@ export interface Answer<T> {
   pick(response: ClientResponse): T;
 }
 
-/** A request whose stamp can be set. The session stamps it in place, since a copy of each write would be slow. */
+/**
+ * A request whose stamp can be set. The session stamps it in place, since a copy of each write would be slow.
+ */
 export type Outgoing<R extends ClientRequest = ClientRequest> = { -readonly [Field in keyof R]: R[Field] };
 
 /**
- * The node for a request. `slot`: the leader of the slot's shard, or with `isLeaderless` any of its replicas; `address`: only this
- * node; `any`: any node. A request with a `span` is atomic, and goes to the coordinator if its keys belong to several groups.
+ * The node for a request. `slot`: the leader of the slot's shard, or with `isLeaderless` any of its replicas;
+ * `address`: only this node; `any`: any node. A request with a `span` is atomic, and goes to the coordinator
+ * if its keys belong to several groups.
  */
 export type Route =
   | { readonly slot: number; readonly isLeaderless?: boolean; readonly span?: SlotSpan }
   | { readonly address: string }
   | "any";
 
-/** The lowest and the highest slot of a request's keys. A group that holds both holds all slots between them. */
+/**
+ * The lowest and the highest slot of a request's keys. A group that holds both holds all slots between them.
+ */
 export type SlotSpan = readonly [lowest: number, highest: number];
 
 /** A `NodeConnection`, as seen from a request that it carries. */
@@ -48,7 +53,10 @@ export interface RequestSession extends RequestWindow {
 /** The first slot of the coordinator's shard. */
 const COORDINATOR_SLOT = 0;
 
-/** A request in flight, with its promise and the state of its attempts. All parts of the client share this object. */
+/**
+ * A request in flight, with its promise and the state of its attempts. All parts of the client share this
+ * object.
+ */
 export class PendingRequest implements Deadlined {
   request: Outgoing;
   readonly answer: Answer<unknown>;
@@ -113,7 +121,10 @@ export class PendingRequest implements Deadlined {
     this.reject = reject;
   }
 
-  /** Makes this a new request, without a stamp, for the coordinator. No earlier attempt may have been executed, or be executed later. */
+  /**
+   * Makes this a new request, without a stamp, for the coordinator. No earlier attempt may have been
+   * executed, or be executed later.
+   */
   reroute(): void {
     this.session?.finished(this);
     this.request = coordinated({ ...(this.request as Batch | TransactionRequest), stamp: NO_SESSION });

@@ -1,6 +1,7 @@
 /**
- * Chooses a replica for a stale read. Only near replicas are considered: those that answer about as fast as the fastest one. Of
- * these, the one with the fewest unanswered requests of this client is chosen; equal ones take turns.
+ * Chooses a replica for a stale read. Only near replicas are considered: those that answer about as fast as
+ * the fastest one. Of these, the one with the fewest unanswered requests of this client is chosen; equal ones
+ * take turns.
  *
  * A node's time is measured only when it is used, so now and then any replica is chosen.
  */
@@ -26,8 +27,8 @@ export class ReplicaChoice {
   readonly #lastChoices = new Map<string, number>();
 
   /**
-   * One of `addresses`; `undefined`: all are down. `stateOf` returns `undefined` for a node without a connection. `refusedBy` is chosen only if no
-   * other one is left.
+   * One of `addresses`; `undefined`: all are down. `stateOf` returns `undefined` for a node without a
+   * connection. `refusedBy` is chosen only if no other one is left.
    */
   choose(
     addresses: readonly string[],

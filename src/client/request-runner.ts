@@ -1,15 +1,18 @@
 /**
- * Runs requests: chooses the node, handles the answer, and retries until the deadline if that is safe. It is safe to retry
+ * Runs requests: chooses the node, handles the answer, and retries until the deadline if that is safe. It is
+ * safe to retry
  *
  * - reads, administrative requests, and the opening of a session;
  * - a write that was never sent, or whose error says that nothing was done;
- * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp: the retry has the same stamp,
- *   so the shard executes it once;
- * - any write to a leaderless keyspace except an increment: if an earlier attempt arrives late, it loses against all later writes.
+ * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp:
+ *   the retry has the same stamp, so the shard executes it once;
+ * - any write to a leaderless keyspace except an increment: if an earlier attempt arrives late, it loses
+ *   against all later writes.
  *
- * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know of a split yet, it asks a
- * group, which answers CROSS_SHARD. Only after that answer may the client send the request to the coordinator instead. The group's session
- * has stored the answer, so no delayed attempt can run there as well.
+ * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know
+ * of a split yet, it asks a group, which answers CROSS_SHARD. Only after that answer may the client send the
+ * request to the coordinator instead. The group's session has stored the answer, so no delayed attempt can
+ * run there as well.
  *
  * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
  */
@@ -80,25 +83,35 @@ export interface RunnerOptions {
 
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
-/** A parked call waits for `LeaderSearch` to find its leader. After this time it retries anyway, because a node may forward it. */
+/**
+ * A parked call waits for `LeaderSearch` to find its leader. After this time it retries anyway, because a
+ * node may forward it.
+ */
 const PARKED_MS = 2000;
-/** After this many redirects in a row the client waits before it follows the next one, since the hints may be outdated too. */
+/**
+ * After this many redirects in a row the client waits before it follows the next one, since the hints may be
+ * outdated too.
+ */
 const REDIRECTS_AT_ONCE = 3;
 /**
- * After this many redirects to a leader that the client cannot reach, a failover would have ended. So only this client has lost the leader,
- * and it asks the redirecting node to forward its requests.
+ * After this many redirects to a leader that the client cannot reach, a failover would have ended. So only
+ * this client has lost the leader, and it asks the redirecting node to forward its requests.
  */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more than this many unanswered calls may just be busy, so the requests stay with it until another leader is known.
- * Otherwise followers would redirect them back, and each stall would double the leader's work.
+ * A silent leader with more than this many unanswered calls may just be busy, so the requests stay with it
+ * until another leader is known. Otherwise followers would redirect them back, and each stall would double
+ * the leader's work.
  */
 const BACKLOG_CALLS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
 /** While other nodes serve the client, it tries this often to reach the nodes that are down. */
 const REVIVE_EVERY_MS = 500;
-/** While a node forwards, the interval doubles up to this limit: the other addresses may never become reachable. */
+/**
+ * While a node forwards, the interval doubles up to this limit: the other addresses may never become
+ * reachable.
+ */
 const REVIVE_EVERY_MS_MAX = 30_000;
 
 export class RequestRunner implements ConnectionOwner, SessionOwner {
@@ -110,10 +123,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #connections = new Map<string, NodeConnection>();
   readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
-  /** The unanswered requests for sessions. Writes that wait for a session report the problems of its request. */
+  /**
+   * The unanswered requests for sessions. Writes that wait for a session report the problems of its request.
+   */
   readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;
-  /** The node that sends the topology whenever it changes. One is enough, since redirects correct the rest. */
+  /**
+   * The node that sends the topology whenever it changes. One is enough, since redirects correct the rest.
+   */
   #subscribedAt: string | undefined;
   #refreshedMs = Number.NEGATIVE_INFINITY;
   /** Whether a connection was lost since all nodes were last reached. */
@@ -212,7 +229,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32);
   }
 
-  /** Starts a request. The promise rejects with a `FlotillaError`. A route with a `slot` requires a topology. */
+  /**
+   * Starts a request. The promise rejects with a `FlotillaError`. A route with a `slot` requires a topology.
+   */
   async run<T>(request: Outgoing, answer: Answer<T>, route: Route): Promise<T> {
     const site = this.#deadlines.isEmpty ? callSite() : undefined;
     try {
@@ -225,7 +244,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Fetches the topology, or joins a fetch that is under way. Rejects if no node answers in time with a topology that has shards.
+   * Fetches the topology, or joins a fetch that is under way. Rejects if no node answers in time with a
+   * topology that has shards.
    */
   refresh(): Promise<void> {
     const known = this.#topology.view;
@@ -239,7 +259,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#refreshing;
   }
 
-  /** The leader of a slot. If that is down or has just `failed`, another node, preferably one that this client has reached before. */
+  /**
+   * The leader of a slot. If that is down or has just `failed`, another node, preferably one that this client
+   * has reached before.
+   */
   addressFor(slot: number, failed: string | undefined): string {
     const isUsable = (address: string): boolean => address !== failed && this.#isUsable(address);
     const leader = this.#topology.leaderOf(shardOfSlot(slot, this.shards));
@@ -318,7 +341,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   quiet(pending: PendingRequest, address: string): void {
     if (pending.settled || pending.address !== undefined) return;
     const isSent = pending.connection!.has(pending);
-    // The change may revoke the caller's own permission, as creating the first user does. A second attempt would then be denied.
+    // The change may revoke the caller's own permission, as creating the first user does. A second attempt
+    // would then be denied.
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
@@ -454,7 +478,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #dispatch(pending: PendingRequest): void {
-    // `close` fails the requests one by one, and each may release a request that was waiting for it. Do not send that call.
+    // `close` fails the requests one by one, and each may release a request that was waiting for it. Do not
+    // send that call.
     if (this.#closed) return;
     pending.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
@@ -468,8 +493,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Marks the outcome of a change as unknown: its last attempt may have been executed, or may still be. In a leaderless keyspace, the
-   * client also advances its clock past any timestamp that this attempt can get, so that its later writes win over it.
+   * Marks the outcome of a change as unknown: its last attempt may have been executed, or may still be. In a
+   * leaderless keyspace, the client also advances its clock past any timestamp that this attempt can get, so
+   * that its later writes win over it.
    */
   #doubt(pending: PendingRequest): void {
     if (!pending.isChange) return;
@@ -478,8 +504,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent`: the other nodes may not be able to serve
-   * the client, because they are cut off from the majority.
+   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent`: the other
+   * nodes may not be able to serve the client, because they are cut off from the majority.
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
@@ -565,7 +591,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       }
     }
     if (error === "TOO_LATE") {
-      // The response has corrected the client's idea of the cluster's time, so the first retry needs no delay.
+      // The response has corrected the client's idea of the cluster's time, so the first retry needs no
+      // delay.
       if (pending.lateAttempts++ === 0) this.#dispatch(pending);
       else this.#retryLater(pending);
       return;
@@ -573,13 +600,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (error === "SESSION_EXPIRED" && pending.session !== undefined && !pending.mayHaveHappened) {
       // This write did not happen, so it can start again with a new session.
       if ("stamp" in pending.request) pending.session.expired(pending.request.stamp.session);
-      // If more clients write than a shard remembers sessions, each new session ends another client's. So only the first retry
-      // is immediate.
+      // If more clients write than a shard remembers sessions, each new session ends another client's. So
+      // only the first retry is immediate.
       if (pending.attempts === 1) this.#admit(pending);
       else this.#retryLater(pending, this.#admitAgain);
       return;
     }
-    // Nodes before version 0.4.0 also say UNAVAILABLE if they have forwarded an administrative change and got no answer.
+    // Nodes before version 0.4.0 also say UNAVAILABLE if they have forwarded an administrative change and got
+    // no answer.
     if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
     if (!facts.retryable || !this.#mayRetry(pending)) {
       this.#fail(pending, error);
@@ -631,7 +659,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return !pending.mayHaveHappened || pending.session !== undefined || pending.canRepeat;
   }
 
-  /** Retries after a delay that grows with each attempt. It is partly random, so that clients do not all retry at the same time. */
+  /**
+   * Retries after a delay that grows with each attempt. It is partly random, so that clients do not all retry
+   * at the same time.
+   */
   #retryLater(pending: PendingRequest, retry = this.#dispatchAgain): void {
     if (retry === this.#dispatchAgain && this.#lacksLeader(pending)) this.#search.add(pending);
     const isParked = this.#search.isParked(pending) && !isForAnyReplica(pending);
@@ -740,8 +771,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #error(pending: PendingRequest, code: ErrorName): FlotillaError {
-    // NOT_AN_INTEGER shows that the write was executed and changed nothing. The shard gives all attempts that same result, so the outcome
-    // is known even after a timeout.
+    // NOT_AN_INTEGER shows that the write was executed and changed nothing. The shard gives all attempts that
+    // same result, so the outcome is known even after a timeout.
     const outcome: Outcome = pending.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
     const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";
@@ -752,7 +783,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 /** Converts between the two kinds of response to a get. */
 function asExpected(response: ClientResponse, expected: ClientResponse["kind"]): ClientResponse {
   if (expected === "value") return withoutSiblings(response);
-  // Nodes of version 0.2.0 report a key that was never written as a missing value, even in a keyspace with siblings.
+  // Nodes of version 0.2.0 report a key that was never written as a missing value, even in a keyspace with
+  // siblings.
   const isMissing = expected === "siblings" && response.kind === "value" && response.value === undefined;
   return isMissing ? { kind: "siblings", values: [], context: new Uint8Array() } : response;
 }

@@ -1,6 +1,7 @@
 /**
- * Scans of all shards. The next key may be in any shard, since shards divide the keys by hash. So the client reads each group in
- * key order from its leader, and merges the results. It fetches each entry once, and only when the caller gets near it.
+ * Scans of all shards. The next key may be in any shard, since shards divide the keys by hash. So the client
+ * reads each group in key order from its leader, and merges the results. It fetches each entry once, and only
+ * when the caller gets near it.
  */
 
 import { keyAfter } from "../../protocol/key-after.ts";
@@ -13,31 +14,44 @@ import type { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
 import { type PageRequest, ShardScan, type SnapshotRequest } from "./shard-scan.ts";
 
-/** The keys to scan: those with `prefix`, and from `start` (included) to `end` (excluded). Default: all keys. */
+/**
+ * The keys to scan: those with `prefix`, and from `start` (included) to `end` (excluded). Default: all keys.
+ */
 export interface ScanOptions {
   readonly prefix?: Bytes;
   readonly start?: Bytes;
   readonly end?: Bytes;
-  /** Only keys after this one. To continue a scan later or after an error, pass the last key that it returned. */
+  /**
+   * Only keys after this one. To continue a scan later or after an error, pass the last key that it returned.
+   */
   readonly after?: Bytes;
-  /** Most entries to return. Default: all. */
+  /** The maximum number of entries to return. Default: all. */
   readonly limit?: number;
   /** Return empty values. */
   readonly keysOnly?: boolean;
-  /** Also return the keys of Redis' collections, with a `type` and an empty value. By default, a scan returns only strings. */
+  /**
+   * Also return the keys of Redis' collections, with a `type` and an empty value. By default, a scan returns
+   * only strings.
+   */
   readonly withTypes?: boolean;
   readonly consistency?: Consistency;
   /**
-   * Read each shard from a snapshot of the time when the scan began; the snapshots of different shards may differ by a moment. The
-   * shard's leader keeps the snapshot. If that node stops, the scan fails with SNAPSHOT_GONE. Default false.
+   * Read each shard from a snapshot of the time when the scan began; the snapshots of different shards may
+   * differ by a moment. The shard's leader keeps the snapshot. If that node stops, the scan fails with
+   * SNAPSHOT_GONE. Default false.
    */
   readonly snapshot?: boolean | SnapshotOptions;
 }
 
 export interface SnapshotOptions {
-  /** How long nodes keep a snapshot between two requests of the scan. Default 30,000 ms, at most ten minutes. */
+  /**
+   * How long nodes keep a snapshot between two requests of the scan. Default 30,000 ms, at most ten minutes.
+   */
   readonly leaseMs?: number;
-  /** If a shard's snapshot is lost, call this with the shard and continue with its current data, instead of failing. */
+  /**
+   * If a shard's snapshot is lost, call this with the shard and continue with its current data, instead of
+   * failing.
+   */
   readonly fallback?: (shard: number) => void;
 }
 
@@ -86,7 +100,10 @@ interface Position {
   left: number;
 }
 
-/** The entries of `ranges` in order, from `position` on. Returns `false` if the rest should be read shard by shard. */
+/**
+ * The entries of `ranges` in order, from `position` on. Returns `false` if the rest should be read shard by
+ * shard.
+ */
 async function* merged(
   runner: KeyRunner,
   ranges: readonly ShardRange[],

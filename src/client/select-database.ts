@@ -3,7 +3,10 @@ import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { Client } from "./cluster-client.ts";
 import type { FlotillaError } from "./errors.ts";
 
-/** A client for the keyspace that Redis' SELECT would choose. Like SELECT, it creates the databases 1 to 15 at their first use. */
+/**
+ * A client for the keyspace that Redis' SELECT would choose. Like SELECT, it creates the databases 1 to 15 at
+ * their first use.
+ */
 export async function selectDatabase(client: Client, database: string): Promise<Client> {
   if (database === "0") return client.keyspace(DEFAULT_KEYSPACE);
   try {

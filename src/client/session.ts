@@ -1,11 +1,12 @@
 /**
- * A session makes a write happen once, however often it is sent (Raft thesis §6.3). The client has one for each shard that it
- * writes to, and opens it at the first write. Writes are numbered from 1. A retry has the number of the first attempt, and the
- * shard answers it with the result that it remembers.
+ * A session makes a write happen once, however often it is sent (Raft thesis §6.3). The client has one for
+ * each shard that it writes to, and opens it at the first write. Writes are numbered from 1. A retry has the
+ * number of the first attempt, and the shard answers it with the result that it remembers.
  *
- * The shard remembers results until the client confirms them: each write confirms all numbers below its `acknowledgedBelow`. To
- * bound that memory, at most `window` numbers may be unconfirmed. Further writes wait here. If the oldest one is blocked by a lock,
- * further writes open a new session instead, and the blocked write keeps its stamp of the old one.
+ * The shard remembers results until the client confirms them: each write confirms all numbers below its
+ * `acknowledgedBelow`. To bound that memory, at most `window` numbers may be unconfirmed. Further writes wait
+ * here. If the oldest one is blocked by a lock, further writes open a new session instead, and the blocked
+ * write keeps its stamp of the old one.
  */
 import { assert } from "../lib/assert.ts";
 import type { PendingRequest } from "./pending-request.ts";
@@ -31,7 +32,10 @@ export class ShardSession {
   #opening = false;
   #nextSequence = 1;
   #acknowledgedBelow = 1;
-  /** For each number from `#acknowledgedBelow` on, at the index `number % #window`: `UNANSWERED`, `ANSWERED` or `BLOCKED`. */
+  /**
+   * For each number from `#acknowledgedBelow` on, at the index `number % #window`: `UNANSWERED`, `ANSWERED`
+   * or `BLOCKED`.
+   */
   readonly #states: Uint8Array;
   #waiting: PendingRequest[] = [];
   #waitingFrom = 0;
@@ -43,7 +47,10 @@ export class ShardSession {
     this.#states = new Uint8Array(window);
   }
 
-  /** Stamps a write. `false`: it waits for the session or for room in the window, and `admitted` is called later. */
+  /**
+   * Stamps a write. `false`: it waits for the session or for room in the window, and `admitted` is called
+   * later.
+   */
   admit(pending: PendingRequest): boolean {
     pending.session = this;
     if (this.#id !== 0 && this.#waitingFrom === this.#waiting.length && this.#hasRoom()) {
@@ -68,7 +75,10 @@ export class ShardSession {
     this.#drain();
   }
 
-  /** A lock of a transaction across groups blocks the request. It may be retried until its deadline, and stays unconfirmed for that long. */
+  /**
+   * A lock of a transaction across groups blocks the request. It may be retried until its deadline, and stays
+   * unconfirmed for that long.
+   */
   blocked(pending: PendingRequest): void {
     if (this.#mark(pending, BLOCKED)) this.#drain();
   }
@@ -105,7 +115,10 @@ export class ShardSession {
     return true;
   }
 
-  /** Whether the window is full and its oldest write is blocked by a lock. Writes of other keys would then wait for that lock too. */
+  /**
+   * Whether the window is full and its oldest write is blocked by a lock. Writes of other keys would then
+   * wait for that lock too.
+   */
   #isStuck(): boolean {
     return !this.#hasRoom() && this.#states[this.#acknowledgedBelow % this.#window] === BLOCKED;
   }

@@ -19,7 +19,10 @@ export interface PageRequest {
 /** The scan reads each shard from a snapshot. */
 export interface SnapshotRequest {
   readonly leaseMs: number;
-  /** If a shard's snapshot is lost, this is called and the scan continues with current data. Without it the scan fails. */
+  /**
+   * If a shard's snapshot is lost, this is called and the scan continues with current data. Without it the
+   * scan fails.
+   */
   readonly fallback: ((shard: number) => void) | undefined;
 }
 
@@ -35,11 +38,12 @@ const LOST: ReadonlySet<ErrorName> = new Set(["SNAPSHOT_GONE", "UNAVAILABLE", "T
  * A scan of one shard, or of the shards of one group.
  *
  * It fetches the entries in pages from the current leader. It continues after the last key, so nodes keep no
- * state for it, and the leader may change. The next page is requested when half of the last one was used: early enough to arrive in
- * time, and never for a scan that the caller has abandoned. Each page is larger than the one before, up to a limit.
+ * state for it, and the leader may change. The next page is requested when half of the last one was used:
+ * early enough to arrive in time, and never for a scan that the caller has abandoned. Each page is larger
+ * than the one before, up to a limit.
  *
- * A snapshot is kept by one node, and all pages come from that node. If the node is lost or the lease has ended, the scan fails, or
- * continues with current data, as `SnapshotRequest` says.
+ * A snapshot is kept by one node, and all pages come from that node. If the node is lost or the lease has
+ * ended, the scan fails, or continues with current data, as `SnapshotRequest` says.
  */
 export class ShardScan {
   readonly #runner: KeyRunner;
@@ -80,8 +84,8 @@ export class ShardScan {
   }
 
   /**
-   * Whether the rest is cheaper to read shard by shard. The leader seeks in each shard for each page, which is wasteful if a page holds
-   * only a few large values.
+   * Whether the rest is cheaper to read shard by shard. The leader seeks in each shard for each page, which
+   * is wasteful if a page holds only a few large values.
    */
   get shouldDivide(): boolean {
     return this.#hasShortPages && this.current === undefined && this.#fetching === undefined;
@@ -98,7 +102,9 @@ export class ShardScan {
     if (this.#at * 2 >= this.#entries.length && !this.#hasShortPages) this.#fetch();
   }
 
-  /** Waits until there is a current entry; `false`: the scan is at its end. Rejects with a `FlotillaError`. */
+  /**
+   * Waits until there is a current entry; `false`: the scan is at its end. Rejects with a `FlotillaError`.
+   */
   async ready(): Promise<boolean> {
     while (this.current === undefined) {
       this.#fetch();

@@ -1,4 +1,7 @@
-/** The parameters of each method of `Client`, in order. The type checker demands a row for each method that sends requests. */
+/**
+ * The parameters of each method of `Client`, in order. The type checker demands a row for each method that
+ * sends requests.
+ */
 import { WHEN_FULL } from "../../protocol/client/keyspaces.ts";
 import { REPLICAS_MAX, SHARDS_MAX, SNAPSHOT_LEASE_MS_MAX } from "../../protocol/limits.ts";
 import {

@@ -6,8 +6,8 @@ import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.
 const NONE: readonly string[] = [];
 
 /**
- * The nodes, and the leader and the replicas of each shard, as the client knows them. This may be outdated, which does no harm: a
- * node that does not lead a shard refuses the request, and usually names the leader.
+ * The nodes, and the leader and the replicas of each shard, as the client knows them. This may be outdated,
+ * which does no harm: a node that does not lead a shard refuses the request, and usually names the leader.
  */
 export class TopologyCache {
   /** The addresses that the caller gave. They also help when all learned addresses have become wrong. */
@@ -24,7 +24,10 @@ export class TopologyCache {
   #addresses: readonly string[];
   #next: number;
 
-  /** `start`: the index of the first address to ask. Clients choose different ones, so that they do not all ask the same node. */
+  /**
+   * `start`: the index of the first address to ask. Clients choose different ones, so that they do not all
+   * ask the same node.
+   */
   constructor(seeds: readonly string[], start: number) {
     this.#seeds = seeds;
     this.#addresses = seeds;
@@ -97,8 +100,9 @@ export class TopologyCache {
   }
 
   /**
-   * Stores a topology from a node. A known leader stays if the topology has none for its shard, or one of an earlier term. Returns
-   * `true` if the topology belongs to another cluster than before, for example because an address was reused.
+   * Stores a topology from a node. A known leader stays if the topology has none for its shard, or one of an
+   * earlier term. Returns `true` if the topology belongs to another cluster than before, for example because
+   * an address was reused.
    */
   replace(topology: Topology): boolean {
     const before = this.#topology;
@@ -135,7 +139,10 @@ export class TopologyCache {
     return isOther;
   }
 
-  /** A node has named `address` as the leader of the group of `shard`. If that is new, it must be so since a later term. */
+  /**
+   * A node has named `address` as the leader of the group of `shard`. If that is new, it must be so since a
+   * later term.
+   */
   learnLeader(shard: number, address: string): void {
     if (shard >= this.#leaders.length || this.#leaders[shard] === address) return;
     for (const member of this.#shardsWith(shard)) {
@@ -145,7 +152,10 @@ export class TopologyCache {
     }
   }
 
-  /** `address` does not lead the group of `shard`, or can't be reached. Only a later term or a redirect makes it the leader again. */
+  /**
+   * `address` does not lead the group of `shard`, or can't be reached. Only a later term or a redirect makes
+   * it the leader again.
+   */
   forgetLeader(shard: number, address: string): void {
     if (this.#leaders[shard] !== address) return;
     for (const member of this.#shardsWith(shard)) {

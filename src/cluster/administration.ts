@@ -1,6 +1,7 @@
 /**
- * What operators and joining nodes ask of the cluster. `handlers` has an entry for each request that the system group decides: a new
- * one needs its message in `protocol/`, an entry here, and a command in `src/cli/`.
+ * What operators and joining nodes ask of the cluster. `handlers` has an entry for each request that the
+ * system group decides: a new one needs its message in `protocol/`, an entry here, and a command in
+ * `src/cli/`.
  */
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
@@ -58,7 +59,7 @@ import {
   SystemRequests,
 } from "./system/system-requests.ts";
 
-/** Most log entries that one answer describes. */
+/** The maximum number of log entries that one answer describes. */
 const LOG_ENTRIES_MAX = 1000;
 /** These refusals never change: names and incarnations are bound once. */
 const FINAL_REFUSALS: ReadonlySet<ErrorName> = new Set<ErrorName>(["REMOVED", "WRONG_INCARNATION"]);
@@ -329,8 +330,8 @@ function changeReplica(
 }
 
 /**
- * The answer once the request is fulfilled in every shard. A shard counts from the moment it is fulfilled, and is removed from
- * `pendingShards`: placement may change it again before the last shard has followed.
+ * The answer once the request is fulfilled in every shard. A shard counts from the moment it is fulfilled,
+ * and is removed from `pendingShards`: placement may change it again before the last shard has followed.
  */
 function replicaAnswer(
   { metadata: { shards } }: Membership,

@@ -19,18 +19,20 @@ const ROUND_TRIP_MS_MAX = 2 * TRUSTED_MS;
 const UNSETTLED_MS_MAX = 1_000;
 
 /**
- * The time that a majority of the nodes agrees on: the median of their wall clocks. One wrong clock among three does not
- * change it. Between measurements it goes on with this machine's monotonic clock, so a jump of its wall clock does not
- * change it either.
+ * The time that a majority of the nodes agrees on: the median of their wall clocks. One wrong clock among
+ * three does not change it. Between measurements it goes on with this machine's monotonic clock, so a jump of
+ * its wall clock does not change it either.
  *
- * Each answer to a ping has the wall clock of its sender. It is off by half of the round trip at most (Cristian's
- * algorithm). While this node's own clock is close to the median, that is used instead, since it is more precise.
+ * Each answer to a ping has the wall clock of its sender. It is off by half of the round trip at most
+ * (Cristian's algorithm). While this node's own clock is close to the median, that is used instead, since it
+ * is more precise.
  *
- * If the two clocks of this machine disagree, its wall clock was set or the machine was suspended. Only another node can
- * tell which one it was. That node's clock may be the wrong one, so `isSettled` is false until two clocks agree.
+ * If the two clocks of this machine disagree, its wall clock was set or the machine was suspended. Only
+ * another node can tell which one it was. That node's clock may be the wrong one, so `isSettled` is false
+ * until two clocks agree.
  *
- * Between two clocks, the earlier time of this class decides; without one, the earlier clock does, because log time can
- * catch up but not go back. A node without others can only report jumps.
+ * Between two clocks, the earlier time of this class decides; without one, the earlier clock does, because
+ * log time can catch up but not go back. A node without others can only report jumps.
  */
 export class ClusterClock implements Clock {
   readonly #deps: ClusterClockDependencies;
@@ -105,7 +107,10 @@ export class ClusterClock implements Clock {
     return this.#isConfirmed || isAlone || this.nowMs() > this.#doubtedMs + UNSETTLED_MS_MAX;
   }
 
-  /** Whether no majority of the known clocks agrees with this node's `wallMs`. Other nodes may then have a very different time. */
+  /**
+   * Whether no majority of the known clocks agrees with this node's `wallMs`. Other nodes may then have a
+   * very different time.
+   */
   get isDisputed(): boolean {
     const agreedMs = this.#agreedOffsetMs;
     if (agreedMs === undefined || this.#offsetsMs.size === 0) return false;
@@ -135,8 +140,8 @@ export class ClusterClock implements Clock {
   }
 
   /**
-   * `node` has answered a ping of the time `askedMs` of `nowMs`. `wallMs`: its wall clock; `undefined`: its version does not
-   * send it.
+   * `node` has answered a ping of the time `askedMs` of `nowMs`. `wallMs`: its wall clock; `undefined`: its
+   * version does not send it.
    */
   answered(node: NodeId, wallMs: number | undefined, askedMs: number): void {
     this.check();

@@ -15,8 +15,8 @@ export interface ClusterGossipDependencies {
   /** Measures the load of this node. Called twice a second. */
   readonly load: () => NodeLoad;
   /**
-   * Calls `note` for each shard that this node leads. Called with each tick. A group that has just elected a leader is not idle, so idle
-   * groups are included only twice a second.
+   * Calls `note` for each shard that this node leads. Called with each tick. A group that has just elected a
+   * leader is not idle, so idle groups are included only twice a second.
    */
   readonly led: (note: (shard: ShardId, term: Term) => void, includesIdle: boolean) => void;
   readonly onFatal: (error: Error) => void;

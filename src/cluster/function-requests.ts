@@ -1,8 +1,9 @@
 /**
  * Reads and changes of the function libraries, on the leader of the system group.
  *
- * A node that reads the libraries gets a lease, during which it serves FCALL without asking again. A change is acknowledged only when
- * every earlier lease is revoked or has expired. So no call that starts after the acknowledgement runs the old code.
+ * A node that reads the libraries gets a lease, during which it serves FCALL without asking again. A change
+ * is acknowledged only when every earlier lease is revoked or has expired. So no call that starts after the
+ * acknowledgement runs the old code.
  */
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import {
@@ -66,7 +67,8 @@ export class FunctionRequests {
     const before = metadata().functions;
     const after = afterFunctionChange(before, change);
     if (typeof after === "string") return errorResponse("BAD_REQUEST", after);
-    // Programs load their libraries at each start. Leases are still revoked, because an earlier attempt may have failed to do so.
+    // Programs load their libraries at each start. Leases are still revoked, because an earlier attempt may
+    // have failed to do so.
     const isRedundant = haveSameCode(before.libraries, after.libraries);
     let revoked: readonly Lease[] | undefined;
     const answer = () => {

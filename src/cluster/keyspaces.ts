@@ -1,6 +1,6 @@
 /**
- * The keyspaces as this node knows them. The system group decides which keyspaces exist (`replica/state/keyspaces.ts`), and every node
- * hears of it with a delay.
+ * The keyspaces as this node knows them. The system group decides which keyspaces exist
+ * (`replica/state/keyspaces.ts`), and every node hears of it with a delay.
  */
 
 import { NO_LEADERLESS_LIMIT, type SizeLimits } from "../../protocol/client/keyspaces.ts";
@@ -25,7 +25,10 @@ import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts
 /** As Dynamo and Cassandra have it where a client wants to read its own writes. */
 const DEFAULT_QUORUM_SETTINGS: QuorumSettings = { read: "quorum", write: "quorum", conflicts: "lww" };
 
-/** The entry was applied and replaced at once, or lost with its leader. Either way its effect will never become visible. */
+/**
+ * The entry was applied and replaced at once, or lost with its leader. Either way its effect will never
+ * become visible.
+ */
 const SUPERSEDED = errorResponse(
   "TIMEOUT",
   "a concurrent change or a new leader superseded this change; try again",
@@ -38,7 +41,8 @@ export interface KeyspacesDependencies {
   /** The state machine of this node's replica of a group. */
   readonly machineOf: (group: GroupId) => Pick<KeyValueMachine, "keyspaceCommand"> | undefined;
   /**
-   * Called after each change, while there are leaderless keyspaces or were some. `next`: the id of the next keyspace; this node has not heard of later ones.
+   * Called after each change, while there are leaderless keyspaces or were some. `next`: the id of the next
+   * keyspace; this node has not heard of later ones.
    */
   readonly onQuorumChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }
@@ -75,7 +79,10 @@ export class Keyspaces {
     return this.#metadata.live.find((keyspace) => keyspace.id === id)?.name ?? "";
   }
 
-  /** Takes over the metadata of the system group. An older version is ignored: it arrives while a node replays its log. */
+  /**
+   * Takes over the metadata of the system group. An older version is ignored: it arrives while a node replays
+   * its log.
+   */
   learn(metadata: KeyspaceMetadata): void {
     if (metadata.version <= this.#metadata.version) return;
     this.#metadata = metadata;
@@ -115,7 +122,10 @@ export class Keyspaces {
       : errorResponse("NO_KEYSPACE", `keyspace ${id} was dropped`);
   }
 
-  /** Proposes to the shards that this node leads the drops that they have not applied yet. Call it about once a second. */
+  /**
+   * Proposes to the shards that this node leads the drops that they have not applied yet. Call it about once
+   * a second.
+   */
   propagateDrops(): void {
     const { host, machineOf } = this.#deps;
     for (const shard of host.replicas) {

@@ -17,8 +17,9 @@ export interface LeaderSources {
 }
 
 /**
- * The leaders of all shards, as far as this node knows. For a shard that it holds, its own replica knows the leader. For others it relies
- * on redirects and on gossip. Without either, requests go to the voters in turn, each of which can redirect.
+ * The leaders of all shards, as far as this node knows. For a shard that it holds, its own replica knows the
+ * leader. For others it relies on redirects and on gossip. Without either, requests go to the voters in turn,
+ * each of which can redirect.
  */
 export class LeaderHints {
   readonly #sources: LeaderSources;
@@ -51,7 +52,10 @@ export class LeaderHints {
     return told === undefined || heard.term > told.term ? heard : told;
   }
 
-  /** The node to send a request for the leader to: the known leader, or a guess. `undefined`: there is no candidate. */
+  /**
+   * The node to send a request for the leader to: the known leader, or a guess. `undefined`: there is no
+   * candidate.
+   */
   leaderOf(shard: ShardId): NodeId | undefined {
     const { host, self } = this.#sources;
     const replica = host.replicaOf(shard);
@@ -62,7 +66,10 @@ export class LeaderHints {
     return replica?.members.voters.includes(self) === true ? undefined : this.relayFor(shard);
   }
 
-  /** A voter that may reach the leader of the shard, though this node knows none. Another one after each that refused. */
+  /**
+   * A voter that may reach the leader of the shard, though this node knows none. Another one after each that
+   * refused.
+   */
   relayFor(shard: ShardId): NodeId | undefined {
     const { self, holdersOf, isConnected } = this.#sources;
     const others = holdersOf(shard).filter((node) => node !== self && isConnected(node));

@@ -20,7 +20,10 @@ export interface LeaderTransferDependencies {
 
 const IGNORE: ReplySink = { reply: () => {} };
 
-/** Moves the leadership of one shard, or of all shards that this node leads, to the node that an operator names. */
+/**
+ * Moves the leadership of one shard, or of all shards that this node leads, to the node that an operator
+ * names.
+ */
 export class LeaderTransfer {
   readonly #deps: LeaderTransferDependencies;
 
@@ -65,7 +68,10 @@ export class LeaderTransfer {
     pending.add(answer, this.#thenHold(to, transferred, sink), requestId);
   }
 
-  /** Tells `to` that an operator chose it. Otherwise it would hand the shards back to the leaders that placement prefers. */
+  /**
+   * Tells `to` that an operator chose it. Otherwise it would hand the shards back to the leaders that
+   * placement prefers.
+   */
   #requestHold(to: NodeId, transferred: readonly Replica[]): void {
     for (const { group } of transferred) {
       const shard = shardOfGroup(group);

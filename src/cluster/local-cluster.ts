@@ -27,7 +27,10 @@ export interface LocalCluster {
   readonly isCreated: boolean;
 }
 
-/** The cluster with data in the subdirectories of `directory`; of several, the one with most nodes there. `undefined`: there is none. */
+/**
+ * The cluster with data in the subdirectories of `directory`; of several, the one with most nodes there.
+ * `undefined`: there is none.
+ */
 export function localClusterIn(fs: FileSystem, directory: string): LocalCluster | undefined {
   const found = new Map<Identity, string>();
   for (const name of fs.list(directory)) {
@@ -94,7 +97,10 @@ function membersOf(nodes: Identity["metadata"]["nodes"], own: readonly Identity[
     .map(([id, { address }]) => ({ id: id as NodeId, address }));
 }
 
-/** Of two nodes with one address, a node yields if it was removed, or if it stopped before the other one joined. */
+/**
+ * Of two nodes with one address, a node yields if it was removed, or if it stopped before the other one
+ * joined.
+ */
 function displacedOf(
   all: readonly LocalNode[],
   nodes: Identity["metadata"]["nodes"],

@@ -36,8 +36,8 @@ export class PendingAnswers {
   }
 
   /**
-   * Asks each request for its answer. Call it whenever the cluster metadata changes: a later change may undo the effect before the
-   * next poll.
+   * Asks each request for its answer. Call it whenever the cluster metadata changes: a later change may undo
+   * the effect before the next poll.
    */
   check(): void {
     const pending = this.#pending;

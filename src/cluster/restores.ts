@@ -1,4 +1,7 @@
-/** Restores on the nodes: the system group decides when one begins and ends, and the leaders of the groups follow. */
+/**
+ * Restores on the nodes: the system group decides when one begins and ends, and the leaders of the groups
+ * follow.
+ */
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { GroupId } from "../../protocol/ids.ts";
 import type { ChangeRestore, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
@@ -46,7 +49,10 @@ export class Restores {
     );
   }
 
-  /** Opens the groups that this node leads once their restore has ended. Call it when the metadata changes, and about once a second. */
+  /**
+   * Opens the groups that this node leads once their restore has ended. Call it when the metadata changes,
+   * and about once a second.
+   */
   openGroups(): void {
     const { host, metadata, machineOf } = this.#deps;
     const { restore, settings } = metadata();
@@ -94,7 +100,10 @@ export class Restores {
     );
   }
 
-  /** `responseTo` gets the state of the command's restore, and returns the response once the command has taken effect. */
+  /**
+   * `responseTo` gets the state of the command's restore, and returns the response once the command has taken
+   * effect.
+   */
   #propose(
     command: Exclude<RestoreCommand, { kind: "noteRecovery" }>,
     responseTo: (own: ClusterRestore) => ClientResponse | undefined,

@@ -1,7 +1,7 @@
 /**
- * The topology for clients: the nodes, and the replicas and the leader of each shard. Clients poll for changes, and the node checks for its
- * subscribers several times a second. So the check is cheap: it compares leaders and members with those of the last answer, and builds a
- * new topology only if one differs.
+ * The topology for clients: the nodes, and the replicas and the leader of each shard. Clients poll for
+ * changes, and the node checks for its subscribers several times a second. So the check is cheap: it compares
+ * leaders and members with those of the last answer, and builds a new topology only if one differs.
  */
 import { levelOf } from "../../protocol/features.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
@@ -25,7 +25,10 @@ export interface TopologySources {
   place(shard: ShardId): ShardPlace;
   /** The first shard of each group. */
   groups(): readonly number[];
-  /** Two values that differ (by `===`) from the last ones whenever the leader, its term or the replicas may have changed. */
+  /**
+   * Two values that differ (by `===`) from the last ones whenever the leader, its term or the replicas may
+   * have changed.
+   */
   marksOf(shard: ShardId): readonly [leader: unknown, replicas: unknown];
 }
 
@@ -54,7 +57,8 @@ export function topologyOf(
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
     marksOf: (shard) => {
       const claim = leaders.claimOf(shard);
-      // A leader that restarts and is elected again has lost its blocked clients. Only the term tells their nodes so.
+      // A leader that restarts and is elected again has lost its blocked clients. Only the term tells their
+      // nodes so.
       const leadership = claim && `${claim.leader} ${claim.term}`;
       return [leadership, host.replicaOf(shard)?.members ?? membership.replicaSets[shard]];
     },
@@ -75,7 +79,9 @@ export function topologyOf(
 
 const NO_LABELS: Readonly<Record<string, string>> = {};
 
-/** A suspected node counts as up, since most suspicions are refuted. So does a node that gossip does not know. */
+/**
+ * A suspected node counts as up, since most suspicions are refuted. So does a node that gossip does not know.
+ */
 function isUp(state: MemberState | undefined): boolean {
   return state !== "dead" && state !== "left";
 }

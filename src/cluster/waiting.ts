@@ -3,7 +3,10 @@ import type { NodeId } from "../../protocol/ids.ts";
 export interface WaitingNode {
   /** The members of the cluster, this node included. */
   readonly members: readonly { readonly id: NodeId; readonly address: string }[];
-  /** The others, as this node sees them. `lastHeardMs`: how long ago it heard from them; `null`: not since its start. */
+  /**
+   * The others, as this node sees them. `lastHeardMs`: how long ago it heard from them; `null`: not since its
+   * start.
+   */
   readonly peers: readonly {
     readonly id: NodeId;
     readonly connected: boolean;
@@ -15,8 +18,8 @@ export interface WaitingNode {
 }
 
 /**
- * Why a node can't serve without help: it `waits for n2 (127.0.0.1:7002) and n3 (127.0.0.1:7003) since …`. `undefined` if it reaches a
- * majority of the members.
+ * Why a node can't serve without help: it `waits for n2 (127.0.0.1:7002) and n3 (127.0.0.1:7003) since …`.
+ * `undefined` if it reaches a majority of the members.
  */
 export function waitingText({ members, peers, uptimeMs, wallMs }: WaitingNode): string | undefined {
   const away = peers.filter(({ id, connected }) => !connected && members.some((member) => member.id === id));

@@ -23,7 +23,8 @@ const VIEWS = { cluster: "Cluster", keys: "Keys", activity: "Activity", node: "N
 const HEALTH_WORDS = { ok: "Healthy", warning: "Degraded", critical: "Critical" } as const;
 
 export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
-  // `session` changes with the user, which discards the Keys view with everything that was read or typed there.
+  // `session` changes with the user, which discards the Keys view with everything that was read or typed
+  // there.
   const [{ api, session }, setLogin] = useState(() => ({ api: new Api(), session: 0 }));
   const [wantsLogin, setWantsLogin] = useState(false);
   const place = usePlace(mayNavigate);

@@ -12,9 +12,15 @@ const PREVIEW_WORDS = 32;
 const INVISIBLE = /(?! )[\p{C}\p{Z}\ufffd]/u;
 /** Emoji and some scripts have joiners between their characters. */
 const JOINER = /(?<=\P{ASCII})(?:\u200c|\u200d)(?=\P{ASCII})/gu;
-/** Quotes are special only where plain text would not do: around nothing, a backslash, or a space at either end. */
+/**
+ * Quotes are special only where plain text would not do: around nothing, a backslash, or a space at either
+ * end.
+ */
 const QUOTED = /^"(?:| .*|.* |(?=.*\\).*)"$/s;
-/** A byte escape after an opening quote shows that escapes were meant, even if the closing quote is missing or misplaced. */
+/**
+ * A byte escape after an opening quote shows that escapes were meant, even if the closing quote is missing or
+ * misplaced.
+ */
 const BEGINS_BINARY = /^".*\\x[\da-fA-F]{2}/s;
 /** Any remains of the escaped form: a quote at either end, or a byte escape. */
 const PARTLY_QUOTED = /^"|"$|\\x[\da-fA-F]{2}/;
@@ -42,19 +48,28 @@ export function percentEncode(bytes: Uint8Array): string {
   }).join("");
 }
 
-/** The bytes as one line: as they are if that is unambiguous, else in double quotes with the escapes of redis-cli. */
+/**
+ * The bytes as one line: as they are if that is unambiguous, else in double quotes with the escapes of
+ * redis-cli.
+ */
 export function lineOf(bytes: Uint8Array): string {
   const text = fromUtf8(bytes);
   return /^$|^ | $/.test(text) || isEscaped(text) || hasInvisible(text) ? quote(bytes) : text;
 }
 
-/** Whether a typed line is read with quotes and escapes. In an edit, `original` is the line from `editableLine`. */
+/**
+ * Whether a typed line is read with quotes and escapes. In an edit, `original` is the line from
+ * `editableLine`.
+ */
 export function isEscaped(line: string, original = ""): boolean {
   const text = line.trim();
   return IN_QUOTES.test(original) ? PARTLY_QUOTED.test(text) : QUOTED.test(text) || BEGINS_BINARY.test(text);
 }
 
-/** The inverse of `lineOf` and, with `original`, of `editableLine`. Throws an error for the user if the escaped form is malformed. */
+/**
+ * The inverse of `lineOf` and, with `original`, of `editableLine`. Throws an error for the user if the
+ * escaped form is malformed.
+ */
 export function parseLine(line: string, original = ""): Uint8Array {
   if (!isEscaped(line, original)) return utf8(line);
   const text = line.trim();
@@ -69,7 +84,10 @@ export function parseLine(line: string, original = ""): Uint8Array {
   return parseEscapes(text.slice(1, -1));
 }
 
-/** Like redis-cli, `unescapeText` drops the backslash of a malformed escape. This throws instead, so a typo stores nothing. */
+/**
+ * Like redis-cli, `unescapeText` drops the backslash of a malformed escape. This throws instead, so a typo
+ * stores nothing.
+ */
 function parseEscapes(text: string): Uint8Array {
   for (const [found, malformed] of text.matchAll(/\\(?:x[\da-fA-F]{2}|["'\\abnrt]|(x\w{0,2}|.?))/gsu)) {
     if (malformed?.startsWith("x"))
@@ -79,15 +97,19 @@ function parseEscapes(text: string): Uint8Array {
   return unescapeText(text);
 }
 
-/** `lineOf` for an element that is edited. Quotes around the line are never part of the element, so an edit cannot change their meaning. */
+/**
+ * `lineOf` for an element that is edited. Quotes around the line are never part of the element, so an edit
+ * cannot change their meaning.
+ */
 export function editableLine(bytes: Uint8Array): string {
   const line = lineOf(bytes);
   return IN_QUOTES.test(line) ? quote(bytes) : line;
 }
 
 /**
- * The escaped line after `pasted` has replaced the text between `before` and `after`, divided at the caret. The caret stays inside the quotes,
- * because text that is typed behind them would make the whole line literal.
+ * The escaped line after `pasted` has replaced the text between `before` and `after`, divided at the caret.
+ * The caret stays inside the quotes, because text that is typed behind them would make the whole line
+ * literal.
  */
 export function lineWithPasted(
   before: string,

@@ -17,7 +17,10 @@ export const share = (part: number, whole: number): string => (whole === 0 ? NON
 export const groupName = ({ shard, group }: ShardRow): string =>
   group === undefined ? `shard ${shard}` : `shards ${group.first}–${group.end - 1}`;
 
-/** Turns a message of the API into a sentence. The first word stays as it is if it may be a name, such as `n1`. */
+/**
+ * Turns a message of the API into a sentence. The first word stays as it is if it may be a name, such as
+ * `n1`.
+ */
 export function sentence(text: string): string {
   const capitalized = text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
   return /[.?]$/.test(text) ? capitalized : `${capitalized}.`;

@@ -25,7 +25,10 @@ export function usePlace(isAllowed: (from: Place, to: Place) => boolean): Place 
   return placeOf(hash);
 }
 
-/** The browser does not tell how far a navigation has moved in the history, so each entry stores its own position. */
+/**
+ * The browser does not tell how far a navigation has moved in the history, so each entry stores its own
+ * position.
+ */
 function historyPosition(ifNew: number): number {
   if (history.state === null) history.replaceState(ifNew, "");
   return history.state;

@@ -16,8 +16,8 @@ interface Failed {
 const EVENTS = ["click", "submit", "keydown", "input"] as const;
 
 /**
- * Keeps the failure of something that the user asked for, until the user moves on. It is also forgotten when `scope` changes, as a store
- * does after a login.
+ * Keeps the failure of something that the user asked for, until the user moves on. It is also forgotten when
+ * `scope` changes, as a store does after a login.
  */
 export function useFailure(scope: unknown): Attempts {
   const [failed, setFailed] = useState<Failed | undefined>(undefined);
@@ -27,8 +27,9 @@ export function useFailure(scope: unknown): Attempts {
     const forget = (event: Event): void => {
       if (movesOn(event, failed)) setFailed(undefined);
     };
-    // Listen in the capture phase, so that the old error is cleared before the event's handler can set a new one. Input events are the
-    // exception: clearing renders the field again, which would discard the typed text before its handler has stored it.
+    // Listen in the capture phase, so that the old error is cleared before the event's handler can set a new
+    // one. Input events are the exception: clearing renders the field again, which would discard the typed
+    // text before its handler has stored it.
     for (const type of EVENTS)
       document.addEventListener(type, forget, { capture: type !== "input", signal: listening.signal });
     return () => listening.abort();

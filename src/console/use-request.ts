@@ -10,7 +10,9 @@ export interface Requested<Value> {
   readonly reload: () => void;
 }
 
-/** A paused node keeps its connections open. A poll that takes this long marks its last result as outdated. */
+/**
+ * A paused node keeps its connections open. A poll that takes this long marks its last result as outdated.
+ */
 const LATE_MS = 4000;
 
 /** Calls `load` whenever it changes, and again `pollMs` after each response while the page is visible. */

@@ -34,25 +34,35 @@ export interface BatchContext {
   readonly isOver: () => boolean;
 }
 
-/** After this many rounds, a batch commits what it has, so that one request cannot delay the others for long. */
+/**
+ * After this many rounds, a batch commits what it has, so that one request cannot delay the others for long.
+ */
 const SHARED_ROUNDS_MAX = 8;
 /** The runs pause after this time, so that other clients get their turn. */
 const SLICE_MS = 5;
-/** A round starts no further run after this share of the time for which other requests wait for the locks of the batch. */
+/**
+ * A round starts no further run after this share of the time for which other requests wait for the locks of
+ * the batch.
+ */
 const ROUND_SHARE = 1 / 10;
-/** A batch starts no round that would end after this share of that time, if requests wait for the next batch. */
+/**
+ * A batch starts no round that would end after this share of that time, if requests wait for the next batch.
+ */
 const BATCH_SHARE = 2 / 5;
 /** The same if none do. Others may still wait for its locks. */
 const UNCONTESTED_BATCH_SHARE = 4 / 5;
 
 /**
- * Brings a batch to the point where it can be committed: its requests have run in order, and all that they have used is locked.
+ * Brings a batch to the point where it can be committed: its requests have run in order, and all that they
+ * have used is locked.
  *
- * Scripts compute keys, and commands find the pages of a collection only as they descend. So the batch works in rounds. It runs the
- * requests on what it has, fetches what they have missed, and runs them again from the first one that the new data affects. A guess that
- * a key is missing is often right, as for a key that a script creates, and then the run stands.
+ * Scripts compute keys, and commands find the pages of a collection only as they descend. So the batch works
+ * in rounds. It runs the requests on what it has, fetches what they have missed, and runs them again from the
+ * first one that the new data affects. A guess that a key is missing is often right, as for a key that a
+ * script creates, and then the run stands.
  *
- * A step that needs many rounds continues in batches of its own, which take turns with those of the other requests.
+ * A step that needs many rounds continues in batches of its own, which take turns with those of the other
+ * requests.
  */
 export class CoordinatorBatch {
   readonly runs: Runs;
@@ -109,7 +119,8 @@ export class CoordinatorBatch {
       if (runs.list.length === 0) first.search.addRound(roundMs, found);
       const isTimeUp = nowMs + roundMs - startedMs >= this.#durationMsMax(isShared);
       if (!isShared) this.#limitStep(first, roundMs);
-      // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or scans.
+      // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or
+      // scans.
       const ends = isShared
         ? isTimeUp || round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX
         : isTimeUp && found.length > 0 && this.#keys.exhausted === undefined;
@@ -125,11 +136,14 @@ export class CoordinatorBatch {
     return deps.timings.waitMs * (isShared || queue.length > 0 ? BATCH_SHARE : UNCONTESTED_BATCH_SHARE);
   }
 
-  /** Fetches what the runs have missed, and discards the runs from the first one that the new data affects. */
+  /**
+   * Fetches what the runs have missed, and discards the runs from the first one that the new data affects.
+   */
   async #fetchMisses(): Promise<void> {
     const { runs } = this;
     await this.#fetch(runs.list.map(({ misses }) => [...misses.guesses.values(), ...misses.others]));
-    // A reader may have seen such a key expired, and the batch may have seen what that reader has written since.
+    // A reader may have seen such a key expired, and the batch may have seen what that reader has written
+    // since.
     if (this.fetcher.timeMs > runs.nowMs && this.#keys.expiresUntil(this.fetcher.timeMs)) this.#setTime();
     const unconfirmed = runs.list.findIndex(({ misses }) => !this.#keys.confirms(misses));
     if (unconfirmed >= 0) runs.truncate(unconfirmed);
@@ -162,7 +176,10 @@ export class CoordinatorBatch {
     this.#postponeRemaining();
   }
 
-  /** Fetches the needs of each of the first requests, and postpones the requests that need an unavailable group. */
+  /**
+   * Fetches the needs of each of the first requests, and postpones the requests that need an unavailable
+   * group.
+   */
   async #fetch(needsByRequest: readonly (readonly Need[])[]): Promise<void> {
     const { finisher, stats } = this.#context;
     const keys = this.#keys;

@@ -1,18 +1,23 @@
 /**
- * The coordinator runs the atomic requests whose keys belong to several Raft groups. It is the leader of the group of shard 0, and uses
- * two-phase locking with the locks in the logs of the groups. `docs/internals/decisions/transactions-across-groups.md` has the reasons.
+ * The coordinator runs the atomic requests whose keys belong to several Raft groups. It is the leader of the
+ * group of shard 0, and uses two-phase locking with the locks in the logs of the groups.
+ * `docs/internals/decisions/transactions-across-groups.md` has the reasons.
  *
  * For example, a client sends `RENAME a b`, where `a` is in one group and `b` in another:
  *
- * 1. The request joins the next batch (`request-queue.ts`). There is one batch at a time, so no deadlock can form.
- * 2. The batch locks `a` and `b`, and gets their values (`fetcher.ts`, and `src/replica/locks` on the other side).
- * 3. The command runs on the fetched keys, as it would in a single group (`runs.ts`). If it needs more, steps 2 and 3 repeat (`batch.ts`).
- * 4. One entry in the coordinator's log holds the mutations and the reply. It decides, and the client gets its reply (`generation.ts`).
- * 5. Each group applies its part and releases its lock (`finisher.ts`). A read of `b` that arrives earlier waits for that.
- *    The next batch may already be in step 2.
+ * 1. The request joins the next batch (`request-queue.ts`). There is one batch at a time, so no deadlock can
+ *    form.
+ * 2. The batch locks `a` and `b`, and gets their values (`fetcher.ts`, and `src/replica/locks` on the other
+ *    side).
+ * 3. The command runs on the fetched keys, as it would in a single group (`runs.ts`). If it needs more, steps
+ *    2 and 3 repeat (`batch.ts`).
+ * 4. One entry in the coordinator's log holds the mutations and the reply. It decides, and the client gets
+ *    its reply (`generation.ts`).
+ * 5. Each group applies its part and releases its lock (`finisher.ts`). A read of `b` that arrives earlier
+ *    waits for that. The next batch may already be in step 2.
  *
- * A new coordinator repeats step 5 for the committed batches, and aborts all others. Locks have no timeout, so while the coordinator's
- * group has no majority, locked keys stay locked.
+ * A new coordinator repeats step 5 for the committed batches, and aborts all others. Locks have no timeout,
+ * so while the coordinator's group has no majority, locked keys stay locked.
  */
 
 import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
@@ -38,10 +43,14 @@ export class Coordinator {
   readonly #waits = new KeptWaits();
   #generation: Generation | undefined;
   #unlocked: UnlockedReads | undefined;
-  /** When a participant last reported a full disk. The finisher keeps asking such a group, so this stays recent. */
+  /**
+   * When a participant last reported a full disk. The finisher keeps asking such a group, so this stays
+   * recent.
+   */
   #diskFullMs = Number.NEGATIVE_INFINITY;
   /**
-   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` counts recent steps from the first.
+   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` counts
+   * recent steps from the first.
    */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
@@ -87,7 +96,10 @@ export class Coordinator {
     }
   }
 
-  /** To be called with each tick of the node. A new leader starts even without requests, because its predecessor may have left locks. */
+  /**
+   * To be called with each tick of the node. A new leader starts even without requests, because its
+   * predecessor may have left locks.
+   */
   tick(): void {
     const replica = this.#leader();
     if (replica !== undefined && this.#deps.machineOf(replica.group)!.commits.generation > 0)
@@ -99,13 +111,18 @@ export class Coordinator {
     this.#stepsAtMinutes = [this.#stepsAtMinutes[1], this.stats.steps];
   }
 
-  /** To be called after the last tick and request. Otherwise the coordinator would repeat its requests forever. */
+  /**
+   * To be called after the last tick and request. Otherwise the coordinator would repeat its requests
+   * forever.
+   */
   stop(): void {
     this.#generation?.end();
     this.#unlocked?.stop();
   }
 
-  /** A read takes no locks if this node's disk is full, or if it has failed while that of a participant is. */
+  /**
+   * A read takes no locks if this node's disk is full, or if it has failed while that of a participant is.
+   */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
     const reply = (_id: number, response: ClientResponse): void => {
@@ -141,9 +158,10 @@ export class Coordinator {
   }
 
   /**
-   * Returns this node's replica of shard 0, if it leads. Also ends a generation that began in an earlier term, or in an earlier epoch, that
-   * is, before a group was recovered from a lost majority. A recovered group may hold locks of a batch that it had already finished, and
-   * only the fence of a new generation releases those (see `Generation`).
+   * Returns this node's replica of shard 0, if it leads. Also ends a generation that began in an earlier
+   * term, or in an earlier epoch, that is, before a group was recovered from a lost majority. A recovered
+   * group may hold locks of a batch that it had already finished, and only the fence of a new generation
+   * releases those (see `Generation`).
    */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);

@@ -14,12 +14,15 @@ const READ_AHEAD_BYTES_MAX = 8 * 1024 * 1024;
 const WHOLE_BYTES = 256 * 1024;
 
 /**
- * The pages of a collection that a batch has fetched, and the read-ahead for the others. A command ends at the first page that it
- * misses, so without read-ahead, a read of n pages would take n round trips.
+ * The pages of a collection that a batch has fetched, and the read-ahead for the others. A command ends at
+ * the first page that it misses, so without read-ahead, a read of n pages would take n round trips.
  */
 export class FetchedCollection {
   readonly pages = new Map<number, Uint8Array>();
-  /** The pages that the root and fetched pages refer to, in the order of the tree. Some may have been fetched since. */
+  /**
+   * The pages that the root and fetched pages refer to, in the order of the tree. Some may have been fetched
+   * since.
+   */
   #frontier: readonly PageReference[] | undefined;
   /** The estimated size of all its pages. */
   readonly bytes: number;
@@ -43,7 +46,9 @@ export class FetchedCollection {
     return this.#updateFrontier().map(({ page }) => this.needOf(page));
   }
 
-  /** The neighbors of the pages that a round has missed, on both sides. To be called once for each such round. */
+  /**
+   * The neighbors of the pages that a round has missed, on both sides. To be called once for each such round.
+   */
   readAhead(missed: ReadonlySet<number>): PageNeed[] {
     const round = this.#rounds++;
     if (round === 0) return [];
@@ -82,8 +87,9 @@ export class FetchedCollection {
 }
 
 /**
- * The read-ahead for collections that no run may have reached yet. A command such as SUNION reads its keys one after another, and would
- * otherwise need several round trips for each. `earlierRounds`: how many rounds of the batch have missed pages before this one.
+ * The read-ahead for collections that no run may have reached yet. A command such as SUNION reads its keys
+ * one after another, and would otherwise need several round trips for each. `earlierRounds`: how many rounds
+ * of the batch have missed pages before this one.
  */
 export function readWhole(collections: Iterable<FetchedCollection>, earlierRounds: number): PageNeed[] {
   if (earlierRounds < 2) return [];

@@ -30,15 +30,15 @@ interface FetchedKey extends PlacedKey {
   readonly timeChanges: number;
 }
 
-/** The most bytes that a batch may fetch. */
+/** The maximum number of bytes that a batch may fetch. */
 export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
 const ITEM_BYTES = 128;
 /** Once a batch has fetched this much, it fetches a string only after a run has missed it. */
 const EAGER_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * The fields of a hash stop counting for `expiresUntil` once the time was set this often after its fetch. They may expire every
- * millisecond, and a step whose keys or scans depend on the time would then never end.
+ * The fields of a hash stop counting for `expiresUntil` once the time was set this often after its fetch.
+ * They may expire every millisecond, and a step whose keys or scans depend on the time would then never end.
  */
 const FIELD_TIME_CHANGES_MAX = 4;
 
@@ -68,8 +68,9 @@ class KeyHead implements KeyEntry {
 }
 
 /**
- * The locked keys of a batch, below the overlay of its writes. Commands cannot wait for the network, so each read returns at once:
- * an unfetched key counts as missing, and an unfetched value, page or scan fails. `misses` records both, and the batch then fetches them.
+ * The locked keys of a batch, below the overlay of its writes. Commands cannot wait for the network, so each
+ * read returns at once: an unfetched key counts as missing, and an unfetched value, page or scan fails.
+ * `misses` records both, and the batch then fetches them.
  */
 export class FetchedKeys implements StoredKeys {
   readonly spansGroups = true;
@@ -83,7 +84,9 @@ export class FetchedKeys implements StoredKeys {
   /** Once it is set, a miss aborts its step with this message. */
   exhausted: string | undefined;
   bytes = 0;
-  /** By keyspace with a size limit: the least room among the groups from which the batch has fetched a key. */
+  /**
+   * By keyspace with a size limit: the least room among the groups from which the batch has fetched a key.
+   */
   readonly #roomBytes = new Map<KeyspaceId | undefined, number>();
   /** The time of the batch, for scans. */
   #nowMs = 0;
@@ -184,7 +187,9 @@ export class FetchedKeys implements StoredKeys {
     return [...this.#valuesAhead(missed), ...this.#pagesAhead(missed)];
   }
 
-  /** A run ends at the first value that it misses. So the second round with such a miss fetches all values. */
+  /**
+   * A run ends at the first value that it misses. So the second round with such a miss fetches all values.
+   */
   #valuesAhead(missed: readonly Need[]): Need[] {
     const isValue = (need: Need): boolean => need.kind === "key" && this.#keys.get(need) !== undefined;
     if (!this.#hasHeads || !missed.some(isValue) || this.#valueRounds++ === 0) return [];

@@ -12,7 +12,10 @@ const LIMIT_MAX = 64 * PAGE_ENTRIES_MAX;
 export class FetchedScans {
   readonly #segments: Segment[] = [];
 
-  /** How many keys to fetch next. It doubles, because each further fetch makes the step run again from its start. */
+  /**
+   * How many keys to fetch next. It doubles, because each further fetch makes the step run again from its
+   * start.
+   */
   get limit(): number {
     return Math.min(PAGE_ENTRIES_MAX * 2 ** this.#segments.length, LIMIT_MAX);
   }
@@ -21,7 +24,10 @@ export class FetchedScans {
     this.#segments.push({ ...found, start });
   }
 
-  /** Where a scan that has visited the fetched ranges continues. `undefined`: it has reached the end. `start`: for the first range. */
+  /**
+   * Where a scan that has visited the fetched ranges continues. `undefined`: it has reached the end. `start`:
+   * for the first range.
+   */
   nextStart(start: Uint8Array): Uint8Array | undefined {
     const last = this.#segments.at(-1);
     if (last === undefined) return start;
@@ -32,7 +38,9 @@ export class FetchedScans {
     return this.#segmentOf(start) !== undefined;
   }
 
-  /** `missing`: the keys from there on must be fetched first. A page is never empty unless it is the last one. */
+  /**
+   * `missing`: the keys from there on must be fetched first. A page is never empty unless it is the last one.
+   */
   read({ start, end, limit, withTypes }: KeyRange): ScanPage | { readonly missing: Uint8Array } {
     const segment = this.#segmentOf(start);
     if (segment === undefined) return { missing: start };

@@ -17,8 +17,8 @@ import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 import { UnlockedView } from "./unlocked-view.ts";
 
 /**
- * A need is a key, page, scan or whole shard that the batch wants from a group. One request takes needs until it reaches one of these
- * limits, so that it stalls the group only briefly.
+ * A need is a key, page, scan or whole shard that the batch wants from a group. One request takes needs until
+ * it reaches one of these limits, so that it stalls the group only briefly.
  */
 const NEEDS_MAX = 4096;
 const KEY_BYTES_MAX = 1024 * 1024;
@@ -49,7 +49,10 @@ export class Fetcher {
     this.#silentMs = silentMs;
   }
 
-  /** Adds the results to the batch's `FetchedKeys`. It skips the needs of silent shards, and stops reading at the batch's size limit. */
+  /**
+   * Adds the results to the batch's `FetchedKeys`. It skips the needs of silent shards, and stops reading at
+   * the batch's size limit.
+   */
   async fetch(needs: readonly Need[]): Promise<void> {
     const { env, host } = this.#deps;
     const parts = byGroup(this.#deps, withoutDuplicates(needs, host.budget.work), ({ shard }) => shard);
@@ -87,14 +90,15 @@ export class Fetcher {
     const body = { shard: sent[0]!.shard, needs: sent };
     const request: ParticipantRequest =
       id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
-    // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the coordinator's own work.
+    // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the
+    // coordinator's own work.
     const response = await exchange(this.#deps, request, this.#silentMs);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
     if (clock.nowMs() - progressMs >= this.#silentMs) return this.#giveUp(rest);
-    // A group declines while it holds the locks of the previous batch. It has usually finished that batch by the time of its response, so
-    // the first retry needs no pause.
+    // A group declines while it holds the locks of the previous batch. It has usually finished that batch by
+    // the time of its response, so the first retry needs no pause.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
   }
@@ -139,8 +143,8 @@ function requestAt(needs: readonly Need[], start: number): readonly Need[] {
 }
 
 /**
- * Removes repeated needs. A key gets the WATCH tokens of all its needs, and its value if any of them asks for that. The other needs keep
- * their order, because a scan must follow the lock of its shard.
+ * Removes repeated needs. A key gets the WATCH tokens of all its needs, and its value if any of them asks for
+ * that. The other needs keep their order, because a scan must follow the lock of its shard.
  */
 function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
   const keys = new KeyMap<KeyNeed>();

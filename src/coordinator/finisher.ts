@@ -17,12 +17,17 @@ export interface Outcome extends CommitRecord {
 interface Finish {
   readonly record: Outcome;
   readonly mutations: readonly Mutation[];
-  /** The encoded mutations of each list of shards. A request to an unavailable group is repeated many times. */
+  /**
+   * The encoded mutations of each list of shards. A request to an unavailable group is repeated many times.
+   */
   readonly parts: Map<string, Uint8Array>;
   /** The shards that have not acknowledged it. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
-  /** The shards that did not respond to the batch's lock requests. Their acknowledgement is overdue from the start. */
+  /**
+   * The shards that did not respond to the batch's lock requests. Their acknowledgement is overdue from the
+   * start.
+   */
   readonly silent: ReadonlySet<ShardId>;
   readonly sinceMs: number;
 }
@@ -32,16 +37,17 @@ const NO_BYTES = new Uint8Array(0);
 const scratch = new ByteWriter();
 
 /**
- * The outcome of an aborted batch: it releases the locks and writes nothing. An abort needs no commit record, because a new coordinator
- * aborts every batch that has none (presumed abort).
+ * The outcome of an aborted batch: it releases the locks and writes nothing. An abort needs no commit record,
+ * because a new coordinator aborts every batch that has none (presumed abort).
  */
 export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
   return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0, waits: [] };
 }
 
 /**
- * The second phase of two-phase commit: sends the outcomes of batches to their participants, until each has acknowledged them. A shard gets
- * its outcomes one at a time and in order, because it ignores a batch once it has heard of a later one.
+ * The second phase of two-phase commit: sends the outcomes of batches to their participants, until each has
+ * acknowledged them. A shard gets its outcomes one at a time and in order, because it ignores a batch once it
+ * has heard of a later one.
  */
 export class Finisher {
   readonly #deps: CoordinatorDependencies;
@@ -77,8 +83,9 @@ export class Finisher {
   }
 
   /**
-   * If the shard's group is overdue with an acknowledgement, the time at which that outcome was added. A batch does not ask such a group
-   * for locks, since it is probably unavailable. `undefined`: the group is not overdue.
+   * If the shard's group is overdue with an acknowledgement, the time at which that outcome was added. A
+   * batch does not ask such a group for locks, since it is probably unavailable. `undefined`: the group is
+   * not overdue.
    */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {
@@ -106,7 +113,10 @@ export class Finisher {
     this.#send();
   }
 
-  /** The committed batches that all participants have finished since the last call. Their records can be deleted. */
+  /**
+   * The committed batches that all participants have finished since the last call. Their records can be
+   * deleted.
+   */
   takeFinished(): readonly BatchId[] {
     const finished = this.#finished;
     this.#finished = [];
@@ -159,7 +169,8 @@ export class Finisher {
       mutations: parts.get(name)!,
       waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });
-    // The response lists the shards that the group has finished. After a split, the other shards stay due, and are sent to their new group.
+    // The response lists the shards that the group has finished. After a split, the other shards stay due,
+    // and are sent to their new group.
     const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));
     if (acknowledged.length === 0) await pause(this.#deps, RETRY_MS);
     for (const shard of acknowledged) due.delete(shard);

@@ -11,7 +11,10 @@ import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.t
 import { Generation } from "./generation.ts";
 import { KeptWaits } from "./kept-waits.ts";
 
-/** The generations that a coordinator tells its participants, if its replica has this state when its `start` is applied. */
+/**
+ * The generations that a coordinator tells its participants, if its replica has this state when its `start`
+ * is applied.
+ */
 async function generationsSentAs(state: { isLeader: boolean; term: number }): Promise<readonly number[]> {
   const clock = new VirtualClock();
   const sent: number[] = [];

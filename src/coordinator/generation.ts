@@ -19,14 +19,16 @@ import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /**
- * No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of them in its head of 64 MiB.
- * An unavailable group holds up at most two records, and two of the largest size fit, so the steps of the other groups continue.
+ * No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of
+ * them in its head of 64 MiB. An unavailable group holds up at most two records, and two of the largest size
+ * fit, so the steps of the other groups continue.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
- * Normally the next batch asks for its locks while the previous one is still being finished. After a batch that took longer than this, it
- * does not. Blocking commands that have waited so long are sent again (`withoutPop`), and need a moment in which their keys are unlocked.
+ * Normally the next batch asks for its locks while the previous one is still being finished. After a batch
+ * that took longer than this, it does not. Blocking commands that have waited so long are sent again
+ * (`withoutPop`), and need a moment in which their keys are unlocked.
  */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
@@ -37,11 +39,13 @@ const READ_FAILED = errorResponse(
 const scratch = new ByteWriter();
 
 /**
- * One term of office of the coordinator. It begins with a `start` in the log of the coordinator's group, which assigns it a number above
- * all earlier ones. It ends when the node loses its leadership, a write to that log fails, or the epoch changes. Participants refuse the
- * batches of a generation once they have heard from a later one, much as Raft refuses old terms.
+ * One term of office of the coordinator. It begins with a `start` in the log of the coordinator's group,
+ * which assigns it a number above all earlier ones. It ends when the node loses its leadership, a write to
+ * that log fails, or the epoch changes. Participants refuse the batches of a generation once they have heard
+ * from a later one, much as Raft refuses old terms.
  *
- * A successor learns the unfinished commits from the log. Even on the same node, it inherits nothing from memory but `KeptWaits`.
+ * A successor learns the unfinished commits from the log. Even on the same node, it inherits nothing from
+ * memory but `KeptWaits`.
  */
 export class Generation {
   readonly replica: Replica;
@@ -99,7 +103,8 @@ export class Generation {
   tick(): void {
     this.#queue.expire();
     if (this.#wake === undefined) return;
-    // An idle coordinator deletes its finished commit records in an entry of their own. A busy one does that with its next commit.
+    // An idle coordinator deletes its finished commit records in an entry of their own. A busy one does that
+    // with its next commit.
     const forget = this.#queue.length === 0 ? this.#forget() : [];
     if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
     this.#wake?.();
@@ -112,20 +117,25 @@ export class Generation {
     this.#wake?.();
   }
 
-  /** The main loop: logs the start, completes the work of earlier generations, and then runs one batch after the other. */
+  /**
+   * The main loop: logs the start, completes the work of earlier generations, and then runs one batch after
+   * the other.
+   */
   async #serve(): Promise<void> {
     await this.#log([{ kind: "start" }]);
-    // The replica may have applied a later leader's `start` together with this one. The stored generation number would then be that
-    // leader's, and must not be used here.
+    // The replica may have applied a later leader's `start` together with this one. The stored generation
+    // number would then be that leader's, and must not be used here.
     if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
     if (this.#isOver) return;
     const { generation } = this.#machine.commits;
     const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
-    // The fence: it releases the locks of batches that were never committed, and makes all shards refuse earlier coordinators.
+    // The fence: it releases the locks of batches that were never committed, and makes all shards refuse
+    // earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
-    // If requests are waiting when a batch commits, the next batch starts at once. Its lock requests then follow the finish, and share a
-    // log entry with it. Otherwise new requests wait until the finish is acknowledged, and so form a larger batch.
+    // If requests are waiting when a batch commits, the next batch starts at once. Its lock requests then
+    // follow the finish, and share a log entry with it. Otherwise new requests wait until the finish is
+    // acknowledged, and so form a larger batch.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -145,8 +155,9 @@ export class Generation {
   }
 
   /**
-   * Locks and runs a batch, logs the decision, and replies to the clients. Resolves to whether the batch was committed. The replies need
-   * not wait for the participants, because the keys stay locked until they have the new values.
+   * Locks and runs a batch, logs the decision, and replies to the clients. Resolves to whether the batch was
+   * committed. The replies need not wait for the participants, because the keys stay locked until they have
+   * the new values.
    */
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
@@ -187,7 +198,8 @@ export class Generation {
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
-    // The record is missing only if a snapshot has replaced the state since the commit. Another node leads then, and finishes the batch.
+    // The record is missing only if a snapshot has replaced the state since the commit. Another node leads
+    // then, and finishes the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {
@@ -198,8 +210,9 @@ export class Generation {
   }
 
   /**
-   * Resolves once the commands are applied, or to an error. The outcome of a failed write may be unknown, so this generation then ends.
-   * The `start` of the next one follows the write in the log, and finds the outcome in the commit records.
+   * Resolves once the commands are applied, or to an error. The outcome of a failed write may be unknown, so
+   * this generation then ends. The `start` of the next one follows the write in the log, and finds the
+   * outcome in the commit records.
    */
   async #log(
     commands: readonly BatchCommand[],

@@ -4,8 +4,9 @@ import type { CommitRecord } from "../replica/locks/commit-records.ts";
 import type { Outcome } from "./finisher.ts";
 
 /**
- * The waits of the blocking commands in unfinished batches, which no log holds. Blocked clients repeat their commands after a change of
- * the leader, but they do not notice a new generation in the same term. So that generation must still tell the participants of them.
+ * The waits of the blocking commands in unfinished batches, which no log holds. Blocked clients repeat their
+ * commands after a change of the leader, but they do not notice a new generation in the same term. So that
+ * generation must still tell the participants of them.
  */
 export class KeptWaits {
   #batches: { readonly id: BatchId; readonly waits: readonly KeyWait[] }[] = [];

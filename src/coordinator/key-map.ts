@@ -9,8 +9,9 @@ export interface PlacedKey {
 }
 
 /**
- * A map of items by their key. It goes by the hash of the key, because a string for each key would take a fifth of the time of a batch. Only
- * keys whose hash is taken get a string, so chosen collisions cannot make it slow.
+ * A map of items by their key. It goes by the hash of the key, because a string for each key would take a
+ * fifth of the time of a batch. Only keys whose hash is taken get a string, so chosen collisions cannot make
+ * it slow.
  */
 export class KeyMap<Item extends PlacedKey> {
   readonly #items = new Map<number | string, Item>();

@@ -1,6 +1,8 @@
 import type { Need } from "../../protocol/client/participant-requests.ts";
 
-/** How many unfetched keys a run of the first round may read, and by what factor that grows with each round. */
+/**
+ * How many unfetched keys a run of the first round may read, and by what factor that grows with each round.
+ */
 const GUESSES_MAX = 1000;
 const GUESSES_GROWTH = 4;
 
@@ -9,7 +11,10 @@ export function guessesAfter(rounds: number): number {
   return GUESSES_MAX * GUESSES_GROWTH ** rounds;
 }
 
-/** What the rounds of one request have cost and revealed. It outlives a batch, so that a slow step can give way without losing progress. */
+/**
+ * What the rounds of one request have cost and revealed. It outlives a batch, so that a slow step can give
+ * way without losing progress.
+ */
 export class KeySearch {
   rounds = 0;
   spentMs = 0;

@@ -2,7 +2,10 @@ import type { KeyNeed, Need } from "../../protocol/client/participant-requests.t
 import { DataError, TransactionAborted } from "../data/errors.ts";
 import { KeyMap } from "./key-map.ts";
 
-/** A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the first ones can be caught. */
+/**
+ * A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the
+ * first ones can be caught.
+ */
 const ERRORS_MAX = 1000;
 const NOT_FETCHED = "the coordinator has not fetched the data yet";
 
@@ -12,7 +15,9 @@ export class Misses {
   readonly guesses = new KeyMap<KeyNeed>();
   /** Values, pages, scans and the locks of whole shards. */
   readonly others: Need[] = [];
-  /** The room that the run has assumed in its keyspace. The group of a guessed key may turn out to have less. */
+  /**
+   * The room that the run has assumed in its keyspace. The group of a guessed key may turn out to have less.
+   */
   readonly roomBytes: number;
   #guessesLeft: number;
   #errors = 0;

@@ -35,7 +35,10 @@ export function byGroup<Item>(
   return [...groups.values()];
 }
 
-/** Resolves to a copy of the value in the response. `undefined`: the request has failed, or has got no response within `timeoutMs`. */
+/**
+ * Resolves to a copy of the value in the response. `undefined`: the request has failed, or has got no
+ * response within `timeoutMs`.
+ */
 export function exchange(
   { env, send }: Pick<CoordinatorDependencies, "env" | "send">,
   request: ParticipantRequest,

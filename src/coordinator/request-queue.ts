@@ -57,15 +57,16 @@ export interface PendingRequest {
 }
 
 /**
- * A request waits this many times `waitMs` for its turn, which is just below the request timeout. So it outlasts a step that searches for
- * its keys until `waitMs`.
+ * A request waits this many times `waitMs` for its turn, which is just below the request timeout. So it
+ * outlasts a step that searches for its keys until `waitMs`.
  */
 export const PATIENCE = 1.8;
 const BATCH_REQUESTS_MAX = 256;
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Replicas could not lock and write more keys of one step within the request timeout. The limit grows with a timeout above the default. It
- * does not apply to a coordinator without other voters, whose steps are several times faster.
+ * Replicas could not lock and write more keys of one step within the request timeout. The limit grows with a
+ * timeout above the default. It does not apply to a coordinator without other voters, whose steps are several
+ * times faster.
  */
 const STEP_KEYS_MAX = 100_000;
 const STEP_KEYS_PER_WAIT_MS = 40;
@@ -89,7 +90,10 @@ export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): b
   return ((request as LocalCall).pipeline?.steps.length ?? 1) > 1;
 }
 
-/** The requests that wait for a batch. Those that need an unavailable group let the others pass, and slow steps take turns with them. */
+/**
+ * The requests that wait for a batch. Those that need an unavailable group let the others pass, and slow
+ * steps take turns with them.
+ */
 export class RequestQueue {
   readonly #deps: CoordinatorDependencies;
   readonly #finisher: Pick<Finisher, "behindSinceMs">;
@@ -220,7 +224,10 @@ export class RequestQueue {
     return taken;
   }
 
-  /** Fails the requests that have waited too long, and at once those whose group has been unavailable for that long. */
+  /**
+   * Fails the requests that have waited too long, and at once those whose group has been unavailable for that
+   * long.
+   */
   expire(): void {
     const { env, groupOf, timings } = this.#deps;
     const nowMs = env.clock.nowMs();

@@ -36,7 +36,10 @@ export interface Run {
   readonly misses: Misses;
   /** The position of its first mutation. */
   readonly start: number;
-  /** The index of the first run to discard with this one. Changes to variables are known only for the runs in doubt as a whole. */
+  /**
+   * The index of the first run to discard with this one. Changes to variables are known only for the runs in
+   * doubt as a whole.
+   */
   readonly repeatsFrom: number;
   /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
   readonly share: number;
@@ -67,13 +70,14 @@ const RUN_BYTES_MAX = 14 * 1024 * 1024;
 const scratch = new ByteWriter();
 
 /**
- * The runs of a batch. They execute on the same `WriteTransaction` class as the requests of a single group, with the fetched keys in place
- * of the engine, so commands cannot tell the difference. A run is tentative: if it has missed data, the batch discards it and runs the
- * request again (`batch.ts`).
+ * The runs of a batch. They execute on the same `WriteTransaction` class as the requests of a single group,
+ * with the fetched keys in place of the engine, so commands cannot tell the difference. A run is tentative:
+ * if it has missed data, the batch discards it and runs the request again (`batch.ts`).
  *
- * Writes get temporary revisions above `BATCH_REVISIONS`. These are never stored as the revisions of keys: each participant gives its part
- * a revision of its own. No client can know a temporary revision, so a key that the batch has written never matches the revision that a
- * later request expects, which is correct because the key has changed.
+ * Writes get temporary revisions above `BATCH_REVISIONS`. These are never stored as the revisions of keys:
+ * each participant gives its part a revision of its own. No client can know a temporary revision, so a key
+ * that the batch has written never matches the revision that a later request expects, which is correct
+ * because the key has changed.
  */
 export class Runs {
   readonly list: Run[] = [];
@@ -119,7 +123,10 @@ export class Runs {
     return this.#transaction.nowMs;
   }
 
-  /** The commit must raise the revision of the coordinator's group to this one, so that no later batch repeats the id of a collection. */
+  /**
+   * The commit must raise the revision of the coordinator's group to this one, so that no later batch repeats
+   * the id of a collection.
+   */
   get revision(): number {
     return this.#revision - BATCH_REVISIONS;
   }
@@ -145,9 +152,10 @@ export class Runs {
   }
 
   /**
-   * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to `guessesMax` times, and
-   * assumes that they do not exist. Returns `false`, and adds nothing, if the response would have to hold the revision of an earlier run's
-   * write. Only a participant can assign that revision, so the request must wait for a later batch. So must one that needs an eviction first.
+   * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to
+   * `guessesMax` times, and assumes that they do not exist. Returns `false`, and adds nothing, if the
+   * response would have to hold the revision of an earlier run's write. Only a participant can assign that
+   * revision, so the request must wait for a later batch. So must one that needs an eviction first.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
@@ -227,8 +235,9 @@ export class Runs {
   }
 
   /**
-   * Undoes what runs on unfetched data have done to the variables of function libraries, and rejects those runs if that was anything. To be
-   * called before other requests can run. Until then, later runs see these variables, and so reveal the keys that they will really use.
+   * Undoes what runs on unfetched data have done to the variables of function libraries, and rejects those
+   * runs if that was anything. To be called before other requests can run. Until then, later runs see these
+   * variables, and so reveal the keys that they will really use.
    */
   undoVariables(): void {
     if (this.#firstInDoubt?.undo()) {
@@ -238,7 +247,10 @@ export class Runs {
     this.#firstInDoubt = undefined;
   }
 
-  /** Makes the only run final, and repeats it if it has changed variables. `undefined`: it now needs other keys. */
+  /**
+   * Makes the only run final, and repeats it if it has changed variables. `undefined`: it now needs other
+   * keys.
+   */
   confirm(): Run | undefined {
     const [provisional] = this.list;
     this.isProvisional = false;
@@ -277,7 +289,10 @@ export class Runs {
     return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;
   }
 
-  /** The size of the current run in the log and in the requests that finish it. Throws `TransactionAborted` if that is too large. */
+  /**
+   * The size of the current run in the log and in the requests that finish it. Throws `TransactionAborted` if
+   * that is too large.
+   */
   #measure(response: WriteResponse | undefined, { waits }: Trial): number {
     const mutations = this.#transaction.mutations();
     const replyBytes = response?.kind === "value" ? (response.value?.length ?? 0) : 0;
@@ -297,7 +312,10 @@ function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): 
   return WAIT_BYTES + key.length + (wait?.queue?.length ?? 0) + nameBytes;
 }
 
-/** Replaces the transaction's own revision in its result with 0. `undefined`: the result holds that of an earlier run. */
+/**
+ * Replaces the transaction's own revision in its result with 0. `undefined`: the result holds that of an
+ * earlier run.
+ */
 function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
   const { succeeded, results: found } = decodeTransactionResult(encoded);
   const results = found.map((result) =>

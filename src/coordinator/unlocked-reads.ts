@@ -22,9 +22,10 @@ const STARVED = errorResponse(
 const NOTHING_TO_FINISH = { behindSinceMs: (): undefined => undefined };
 
 /**
- * Runs reads across groups while a full disk keeps a group from logging locks, or the coordinator from logging a commit. A request runs on
- * linearizable reads of its keys, and stands if a second round finds their groups unchanged. Otherwise it runs again. Steady writes to one of
- * its groups can starve it, which is why reads normally take locks.
+ * Runs reads across groups while a full disk keeps a group from logging locks, or the coordinator from
+ * logging a commit. A request runs on linearizable reads of its keys, and stands if a second round finds
+ * their groups unchanged. Otherwise it runs again. Steady writes to one of its groups can starve it, which is
+ * why reads normally take locks.
  */
 export class UnlockedReads {
   readonly #context: BatchContext;

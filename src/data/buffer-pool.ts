@@ -15,7 +15,10 @@ const BUFFERS_MAX = 192;
 /** Room for a small page to grow. */
 export const SPARE_BYTES = 128;
 
-/** Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new one. */
+/**
+ * Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new
+ * one.
+ */
 export class BufferPool implements BufferSource {
   #buffers: PageBuffer[] = [];
   #used = 0;

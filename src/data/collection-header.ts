@@ -1,5 +1,6 @@
 /**
- * The value of a collection's key is its metadata: this header, and then the root page of its tree (`tree/page.ts`).
+ * The value of a collection's key is its metadata: this header, and then the root page of its tree
+ * (`tree/page.ts`).
  *
  *     header = u8 type, u8 flags, u8 length of the state, state, usage if the collection has an id
  *     usage  = u56 id, u48 next page number, u40 tree pages, u48 bytes in overflow pages

@@ -1,8 +1,9 @@
 /**
- * This folder has the operations on keys, without sockets, log or engine. Each is a function on a `Transaction` (`transaction.ts`).
+ * This folder has the operations on keys, without sockets, log or engine. Each is a function on a
+ * `Transaction` (`transaction.ts`).
  *
- * A string is the value of its key (`string.ts`). A hash, list, set, sorted set or stream is a `Collection`: one B+tree (`tree/`) whose root
- * lies in the key's value. For example, `HSET user:1 name Ada` does this:
+ * A string is the value of its key (`string.ts`). A hash, list, set, sorted set or stream is a `Collection`:
+ * one B+tree (`tree/`) whose root lies in the key's value. For example, `HSET user:1 name Ada` does this:
  *
  *     const hash = openHash(transaction, key);   // finds the root, decoded if the leader has kept it
  *     hash.set(field, value);                    // edits the decoded pages from the root to one leaf
@@ -28,16 +29,20 @@ import { Tree } from "./tree/tree.ts";
 import type { Work } from "./work-meter.ts";
 
 /**
- * A collection's metadata is the value of its key: a header and the root page. With a root up to this size, the log gets the whole
- * metadata, which costs less than a list of edits.
+ * A collection's metadata is the value of its key: a header and the root page. With a root up to this size,
+ * the log gets the whole metadata, which costs less than a list of edits.
  */
 const WHOLE_BYTES_MAX = 160;
-/** With more edits of the root than this, the log also gets the whole metadata, because each edit repeats the key. */
+/**
+ * With more edits of the root than this, the log also gets the whole metadata, because each edit repeats the
+ * key.
+ */
 const ROOT_EDITS_MAX = 4;
 
 /**
- * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach the transaction only with
- * `save`. A command that changes a key must use only one object for it, because objects share their pages.
+ * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach
+ * the transaction only with `save`. A command that changes a key must use only one object for it, because
+ * objects share their pages.
  */
 export class Collection {
   readonly type: CollectionType;
@@ -89,12 +94,13 @@ export class Collection {
   }
 
   /**
-   * Writes the changes, and reports `event`. As in Redis, an empty collection other than a stream is deleted, with the event `del`; a new
-   * one then reports nothing else. Call it at most once after the collection has become empty.
+   * Writes the changes, and reports `event`. As in Redis, an empty collection other than a stream is deleted,
+   * with the event `del`; a new one then reports nothing else. Call it at most once after the collection has
+   * become empty.
    */
   save(event: string): void {
-    // Mark the collection as edited until the save is complete. If the transaction refuses a part of the changes, the mark stays, and no
-    // later command reuses the half-saved collection.
+    // Mark the collection as edited until the save is complete. If the transaction refuses a part of the
+    // changes, the mark stays, and no later command reuses the half-saved collection.
     this.#decoded.isEdited = true;
     this.#pages.save();
     if (this.tree.root.length === 0 && this.type !== "stream") this.#delete(event);
@@ -132,7 +138,8 @@ export class Collection {
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
     const before = fieldExpiryIn(decoded.header);
-    // If the earliest deadline of a field has changed, the key's row in the expiry index must move. A splice cannot do that.
+    // If the earliest deadline of a field has changed, the key's row in the expiry index must move. A splice
+    // cannot do that.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
     if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);
@@ -145,8 +152,8 @@ export class Collection {
         length,
         value,
       }));
-      // Write the header if it has changed. Write it too if the root has no edits, because every change must write the key to give it a new
-      // revision.
+      // Write the header if it has changed. Write it too if the root has no edits, because every change must
+      // write the key to give it a new revision.
       if (edits.length === 0 || !isHeaderSame) {
         const value = encodeMetadata(header, NO_BYTES);
         splices.push({ offset: 0, length: headerBytes, value });

@@ -8,9 +8,11 @@ import type { Work, WorkMeter } from "./work-meter.ts";
 /** Executes Redis commands for a shard, which does not know their syntax or their replies. */
 export interface CommandRunner {
   /**
-   * Returns the encoded result, borrowed until the next call. If it returns an error or throws, the shard rolls back all writes.
+   * Returns the encoded result, borrowed until the next call. If it returns an error or throws, the shard
+   * rolls back all writes.
    *
-   * The runner measures each atomic step with `work`. All shards of a node pass the same meter, and their transactions charge it.
+   * The runner measures each atomic step with `work`. All shards of a node pass the same meter, and their
+   * transactions charge it.
    */
   run(
     request: Call | Query,
@@ -20,7 +22,10 @@ export interface CommandRunner {
   ): Uint8Array | ErrorResponse;
   /** The keys that the commands name, and the watched keys with their tokens. */
   declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[];
-  /** Whether the first step has a script, or a command that a full keyspace refuses. Without room, a pipeline ends before a later such step. */
+  /**
+   * Whether the first step has a script, or a command that a full keyspace refuses. Without room, a pipeline
+   * ends before a later such step.
+   */
   beginsByAdding(request: Call): boolean;
   /** The blocked clients. */
   readonly waiters: WriteListener;
@@ -33,11 +38,17 @@ export interface DeclaredKey {
   readonly isBlind?: boolean;
 }
 
-/** A run of a request that the coordinator may discard and repeat. It changes nothing outside of its transaction and this object. */
+/**
+ * A run of a request that the coordinator may discard and repeat. It changes nothing outside of its
+ * transaction and this object.
+ */
 export interface Trial {
   /** Gives the same numbers in each run. */
   readonly random: Random;
-  /** The clock of TIME. It repeats the readings of an earlier run, because a script may derive the names of keys from them. */
+  /**
+   * The clock of TIME. It repeats the readings of an earlier run, because a script may derive the names of
+   * keys from them.
+   */
   readonly wallMs: () => number;
   /** Calls that tell statistics, MONITOR and the like about the run. */
   readonly reports: (() => void)[];
@@ -45,16 +56,25 @@ export interface Trial {
   readonly waits: Omit<KeyWait, "shard">[];
   /** Whether this run or an earlier one of its batch has used unfetched data. */
   isInDoubt(): boolean;
-  /** The coordinator calls `undo` before it lets other requests run. If that returns `true`, it repeats the run even if its guesses were right. */
+  /**
+   * The coordinator calls `undo` before it lets other requests run. If that returns `true`, it repeats the
+   * run even if its guesses were right.
+   */
   undoLater(undo: () => boolean): void;
-  /** Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which may also be sent in parts. */
+  /**
+   * Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which
+   * may also be sent in parts.
+   */
   stepEnded(isDivisible: boolean): void;
 }
 
 export interface WriteListener {
   /** Called on the leader before `executed`, for a blocking command that the coordinator has run. */
   follow(wait: KeyWait): void;
-  /** Called on the leader after each write request. The listener may read from the transaction, and may send new requests. */
+  /**
+   * Called on the leader after each write request. The listener may read from the transaction, and may send
+   * new requests.
+   */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void;
   /** Called on each replica that applies a write. */
   committed(mutations: readonly Mutation[]): void;

@@ -1,8 +1,10 @@
 /**
- * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and it never decreases. So the applied
- * entries alone decide what has expired, and an expired key never returns (`docs/internals/decisions/time-to-live.md`).
+ * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and it never
+ * decreases. So the applied entries alone decide what has expired, and an expired key never returns
+ * (`docs/internals/decisions/time-to-live.md`).
  *
- * Clients use wall-clock time. While log time is ahead of the wall clock it advances at half speed, and these functions convert.
+ * Clients use wall-clock time. While log time is ahead of the wall clock it advances at half speed, and these
+ * functions convert.
  */
 import type { DeadlineCondition, Expiry } from "../../protocol/messages.ts";
 
@@ -23,7 +25,10 @@ export function hasExpired(deadline: number, nowMs: number): boolean {
   return deadline !== 0 && deadline <= nowMs;
 }
 
-/** Whether a deadline may change from `before` to `after`. 0 means none, which counts as later than any deadline. */
+/**
+ * Whether a deadline may change from `before` to `after`. 0 means none, which counts as later than any
+ * deadline.
+ */
 export function deadlineAllows(condition: DeadlineCondition, before: number, after: number): boolean {
   const { ifNone, ifSome, ifLater, ifEarlier } = condition;
   const current = before || Number.POSITIVE_INFINITY;

@@ -2,8 +2,9 @@ import type { CollectionHeader } from "./collection-header.ts";
 import type { Page, PageOwner } from "./tree/page.ts";
 
 /**
- * A collection as its last write has left it, with the pages that commands have decoded so far. A read discards it when the command ends.
- * The leader keeps it for the next write (`src/replica/write/kept-collections.ts`), which then neither reads nor parses those pages.
+ * A collection as its last write has left it, with the pages that commands have decoded so far. A read
+ * discards it when the command ends. The leader keeps it for the next write
+ * (`src/replica/write/kept-collections.ts`), which then neither reads nor parses those pages.
  */
 export class DecodedCollection implements PageOwner {
   header: CollectionHeader;
@@ -17,7 +18,10 @@ export class DecodedCollection implements PageOwner {
   pages: Map<number, Page> | undefined = undefined;
   /** No page that `pages` lacks was written after this revision. */
   missingRevision: number;
-  /** Whether a command has edited a page and not saved it. If that command fails, the pages are damaged and must be read again. */
+  /**
+   * Whether a command has edited a page and not saved it. If that command fails, the pages are damaged and
+   * must be read again.
+   */
   isEdited = false;
   /** Where the leader keeps the collection. */
   keptIn: Map<string, DecodedCollection> | undefined = undefined;

@@ -2,7 +2,10 @@ import type { Edit, Splice } from "../../protocol/log/mutations.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 
-/** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
+/**
+ * A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the
+ * appended bytes.
+ */
 export class EditedEntry implements KeyEntry {
   expiresAt: number;
   revision: number;
@@ -50,7 +53,10 @@ export class EditedEntry implements KeyEntry {
   }
 }
 
-/** The length of a value of `before` bytes after up to `removed` bytes at `offset` are replaced with `inserted` bytes. */
+/**
+ * The length of a value of `before` bytes after up to `removed` bytes at `offset` are replaced with
+ * `inserted` bytes.
+ */
 export function lengthAfterSplice(before: number, offset: number, removed: number, inserted: number): number {
   return offset + inserted + Math.max(0, before - offset - removed);
 }

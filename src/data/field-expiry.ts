@@ -1,6 +1,7 @@
 /**
- * What the metadata of a hash says about the deadlines of its fields. That is enough to decide, without reading a page, whether the key still
- * exists and when the leader must remove fields. `hash.ts` keeps the deadlines themselves.
+ * What the metadata of a hash says about the deadlines of its fields. That is enough to decide, without
+ * reading a page, whether the key still exists and when the leader must remove fields. `hash.ts` keeps the
+ * deadlines themselves.
  *
  *     state = 01, u56 first deadline, u56 last deadline, u48 fields with a deadline, u8 whether other fields exist
  */
@@ -40,7 +41,9 @@ export function endOfKey(deadline: number, fields: FieldExpiry | undefined): num
   return fields === undefined || fields.hasPersistentFields ? deadline : earlier(deadline, fields.last);
 }
 
-/** The first deadline of a key or of one of its fields, under which the expiry index lists the key. 0: none. */
+/**
+ * The first deadline of a key or of one of its fields, under which the expiry index lists the key. 0: none.
+ */
 export function firstDeadlineOf(entry: StoredWithDeadline): number {
   return firstDeadlineOfKey(entry.expiresAt, fieldExpiryOf(entry));
 }

@@ -11,16 +11,21 @@ import {
 } from "./hashed-keys.ts";
 import type { Cursor } from "./tree/cursor.ts";
 
-/** Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that. */
+/**
+ * Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that.
+ */
 export const COMPACT_FIELDS_MAX = 512;
-/** Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it. */
+/**
+ * Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it.
+ */
 const COMPACT_BYTES_MAX = 256 * 1024;
 /** Hashing all fields costs about as much as this many linear searches. */
 const LINEAR_SEARCHES_MAX = 4;
 
 /**
- * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup is a linear search. A
- * command with many lookups searches an array of hashes instead. A larger map is sorted by `hashedKey`, and never becomes compact again.
+ * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup
+ * is a linear search. A command with many lookups searches an array of hashes instead. A larger map is sorted
+ * by `hashedKey`, and never becomes compact again.
  */
 export class FieldMap {
   readonly collection: Collection;

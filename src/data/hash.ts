@@ -1,13 +1,13 @@
 /**
- * A hash: a `FieldMap`, whose fields may have deadlines (`docs/internals/decisions/field-expiry.md`). With its first deadline, a hash is sorted by
- * `hashedKey`, and its tree has three sections:
+ * A hash: a `FieldMap`, whose fields may have deadlines (`docs/internals/decisions/field-expiry.md`). With
+ * its first deadline, a hash is sorted by `hashedKey`, and its tree has three sections:
  *
  *     hashed key               -> value      every field
  *     80, hashed key           -> deadline   the fields with a deadline, in the same order
  *     81, deadline, hashed key -> nothing    the same fields, by deadline
  *
- * An expired field stays in the tree until the leader removes it. All methods treat it as missing. The expired fields are at the start
- * of the third section, so one search counts them.
+ * An expired field stays in the tree until the leader removes it. All methods treat it as missing. The
+ * expired fields are at the start of the third section, so one search counts them.
  */
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
@@ -26,7 +26,9 @@ export const FIELDS_EXPIRED = "hexpired";
 
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
-/** A hash with deadlines is never compact, but programs expect one call of HSCAN to return a small hash whole. */
+/**
+ * A hash with deadlines is never compact, but programs expect one call of HSCAN to return a small hash whole.
+ */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
 /** A removal counts as one more field for each this many bytes of the field's name. */
 const NAME_BYTES_PER_REMOVAL = 1024;
@@ -113,7 +115,10 @@ export class Hash {
     return this.#map.set(field, value) || wasExpired;
   }
 
-  /** The field must exist, and the cluster must have the feature `fieldExpiry`. `deadline` must not have passed; 0: none. */
+  /**
+   * The field must exist, and the cluster must have the feature `fieldExpiry`. `deadline` must not have
+   * passed; 0: none.
+   */
   setDeadline(field: Uint8Array, deadline: number): void {
     if (deadline === 0) {
       this.#clearDeadline(field);
@@ -138,7 +143,10 @@ export class Hash {
     return this.#map.delete(field);
   }
 
-  /** Removes expired fields, the oldest first, until the budget is spent. Returns whether any are left. Some field must still be alive. */
+  /**
+   * Removes expired fields, the oldest first, until the budget is spent. Returns whether any are left. Some
+   * field must still be alive.
+   */
   removeExpired(budget: RemovalBudget): boolean {
     const { tree } = this.collection;
     const count = this.#countExpired();
@@ -188,7 +196,9 @@ export class Hash {
     return this.#map.fieldAt(rank);
   }
 
-  /** The result must be called for each item of `range(from)` in turn, and tells whether it has not expired. */
+  /**
+   * The result must be called for each item of `range(from)` in turn, and tells whether it has not expired.
+   */
   liveFilter(from = 0): (item: Cursor) => boolean {
     if (this.#countExpired() === 0) return isAlwaysLive;
     const deadlineAt = this.#deadlinesFrom(from);
@@ -204,7 +214,10 @@ export class Hash {
     }
   }
 
-  /** Returns a function from a number below `size` to the rank of that live field in `range`. Yields once for each expired field. */
+  /**
+   * Returns a function from a number below `size` to the rank of that live field in `range`. Yields once for
+   * each expired field.
+   */
   *liveRanks(): Generator<void, (index: number) => number> {
     const { tree, work } = this.collection;
     const count = this.#countExpired();
@@ -289,7 +302,10 @@ export class Hash {
     return true;
   }
 
-  /** Walks the second section along with the first. The result must be called for each item of `range(from)` in turn. */
+  /**
+   * Walks the second section along with the first. The result must be called for each item of `range(from)`
+   * in turn.
+   */
   #deadlinesFrom(from: number): (item: Cursor) => number {
     if (this.#expiring === 0 || from === this.#stored) return () => 0;
     const { tree } = this.collection;

@@ -1,6 +1,7 @@
 /**
- * Tree keys that sort by the hash of a field or member. The hash is then a cursor for HSCAN, SSCAN and ZSCAN that survives any change of
- * the collection, and is valid on every node. The first byte of such a key is below 0x80, so other keys can follow in the same tree.
+ * Tree keys that sort by the hash of a field or member. The hash is then a cursor for HSCAN, SSCAN and ZSCAN
+ * that survives any change of the collection, and is valid on every node. The first byte of such a key is
+ * below 0x80, so other keys can follow in the same tree.
  */
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { xxh32Of } from "../lib/hash.ts";
@@ -41,7 +42,10 @@ export function scanHashed(tree: Tree, size: number, cursor: number, count: numb
   return { ranges: [{ from, to }], cursor: to === size ? 0 : next };
 }
 
-/** Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes`: the hash of each rank. */
+/**
+ * Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes`: the hash of each
+ * rank.
+ */
 export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanRange {
   const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);
   const end = (left[count - 1] ?? HASH_END) + 1;

@@ -4,7 +4,10 @@ const DIGITS_MAX = 19;
 /** A `number` holds every integer of this many digits exactly. */
 const SAFE_DIGITS = 15;
 
-/** Parses a decimal 64-bit integer as strictly as Redis: no spaces, plus sign, leading zeros or `-0`. `undefined`: it is invalid. */
+/**
+ * Parses a decimal 64-bit integer as strictly as Redis: no spaces, plus sign, leading zeros or `-0`.
+ * `undefined`: it is invalid.
+ */
 export function parseInt64(bytes: Uint8Array): bigint | undefined {
   const start = bytes[0] === MINUS ? 1 : 0;
   const digits = bytes.length - start;

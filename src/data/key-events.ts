@@ -37,6 +37,9 @@ export interface KeyObserver {
 export interface GroupProgress {
   readonly shards: ShardRange;
   readonly revision: number;
-  /** The revision covers everything that was committed this long ago. Only a leader knows that; on other replicas it is infinite. */
+  /**
+   * The revision covers everything that was committed this long ago. Only a leader knows that; on other
+   * replicas it is infinite.
+   */
   readonly ageMs: number;
 }

@@ -48,7 +48,10 @@ export function copyKey(transaction: Transaction, from: Uint8Array, to: Uint8Arr
   store(transaction, to, duplicate(transaction, from, to, false), "copy_to");
 }
 
-/** Renames an existing key, and replaces `to`. Pages belong to the shard of their key, so only a rename within a shard keeps them. */
+/**
+ * Renames an existing key, and replaces `to`. Pages belong to the shard of their key, so only a rename within
+ * a shard keeps them.
+ */
 export function renameKey(transaction: Transaction, from: Uint8Array, to: Uint8Array): void {
   const keepsPages = transaction.scope.shardOf(from) === transaction.scope.shardOf(to);
   const entry = duplicate(transaction, from, to, keepsPages);
@@ -80,7 +83,9 @@ function duplicate(
   return { value, expiresAt, revision, isCollection };
 }
 
-/** Like `copyPages`, for shards that may belong to different groups. The log of the target holds all pages. */
+/**
+ * Like `copyPages`, for shards that may belong to different groups. The log of the target holds all pages.
+ */
 function rewritePages(
   transaction: Transaction,
   metadata: Uint8Array,

@@ -1,8 +1,8 @@
 /**
  * Executes the data requests of the binary protocol on a transaction, in the transaction's keyspace.
  *
- * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through `executeWrite`. So the result of
- * those requests on a string must not change.
+ * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through
+ * `executeWrite`. So the result of those requests on a string must not change.
  */
 
 import { isLockKey } from "../../protocol/lock-keys.ts";
@@ -66,7 +66,10 @@ export function mayAddData(request: DataWrite): boolean {
   return request.kind === "increment" || ("value" in request && request.value !== undefined);
 }
 
-/** The response is borrowed until the transaction is used again. `ageMs`: how stale the transaction's data may be. */
+/**
+ * The response is borrowed until the transaction is used again. `ageMs`: how stale the transaction's data may
+ * be.
+ */
 export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
   switch (request.kind) {
     case "get":

@@ -1,4 +1,7 @@
-/** Optimistic concurrency: a client reads keys with their revisions, and later writes only if they are unchanged. */
+/**
+ * Optimistic concurrency: a client reads keys with their revisions, and later writes only if they are
+ * unchanged.
+ */
 
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
@@ -88,7 +91,10 @@ function run(transaction: Transaction, operation: KeyOperation): OperationResult
   return PUT;
 }
 
-/** Only a missing key has the revision 0, even before the group has applied its first record of feature level 3. */
+/**
+ * Only a missing key has the revision 0, even before the group has applied its first record of feature level
+ * 3.
+ */
 function revisionOf(entry: KeyEntry | undefined): number {
   return entry === undefined ? 0 : Math.max(1, entry.revision);
 }

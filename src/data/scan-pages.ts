@@ -7,16 +7,16 @@ import { typeOf } from "./collection-header.ts";
 import type { ScanPage } from "./transaction.ts";
 
 /**
- * A page ends here, long before the limits of the protocol: a node reads one page without a pause, and other clients wait
- * meanwhile.
+ * A page ends here, long before the limits of the protocol: a node reads one page without a pause, and other
+ * clients wait meanwhile.
  */
 export const PAGE_ENTRIES_MAX = 1000;
 export const PAGE_BYTES_MAX = 512 * 1024;
 
 /**
- * How many entries to request for one of `parts` equal parts of a scan of `limit` entries. Keys are spread evenly by their hash, so twice a
- * part's share and a few more almost always suffice; otherwise the answer ends early. Requesting `limit` from each would waste
- * most.
+ * How many entries to request for one of `parts` equal parts of a scan of `limit` entries. Keys are spread
+ * evenly by their hash, so twice a part's share and a few more almost always suffice; otherwise the answer
+ * ends early. Requesting `limit` from each would waste most.
  */
 export function partLimit(limit: number, parts: number): number {
   const most = Math.min(limit, PAGE_ENTRIES_MAX);
@@ -48,7 +48,10 @@ interface Cursor {
 
 const keyAt = ({ part, at }: Cursor): Uint8Array => part.entries[at]!.key;
 
-/** Merges sorted parts. If a part is incomplete, the result ends at its last key, since its next keys are not known. */
+/**
+ * Merges sorted parts. If a part is incomplete, the result ends at its last key, since its next keys are not
+ * known.
+ */
 export function mergeParts(parts: readonly Part[], limit: number): ScanPage {
   const heap = new Heap<Cursor>((a, b) => compareBytes(keyAt(a), keyAt(b)));
   for (const part of parts) if (part.entries.length > 0) heap.add({ part, at: 0 });

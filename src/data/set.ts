@@ -36,7 +36,10 @@ export function addMember(set: FieldMap, member: Uint8Array): boolean {
   return set.set(member, NO_BYTES);
 }
 
-/** These generators yield `undefined` for each member that they skip, so that the caller can pause. `undefined` is an empty set. */
+/**
+ * These generators yield `undefined` for each member that they skip, so that the caller can pause.
+ * `undefined` is an empty set.
+ */
 export type SetOperation = (
   sets: readonly (FieldMap | undefined)[],
   work: Work,

@@ -13,8 +13,8 @@ const COLLECTION_BYTES = 768;
 const OCCURRENCE_BYTES = 512;
 
 /**
- * Wraps `open` for a command that keeps up to `count` collections open at once, and accounts for their memory. Each distinct key is opened
- * once, so a key that is named twice is the same object twice.
+ * Wraps `open` for a command that keeps up to `count` collections open at once, and accounts for their
+ * memory. Each distinct key is opened once, so a key that is named twice is the same object twice.
  */
 export function sharedOpener<Opened extends { readonly collection: Collection } | undefined>(
   work: Work,

@@ -1,6 +1,6 @@
 /**
- * Unions, intersections and differences of sorted sets and sets. They read their inputs in the order of `hashedKey`, so equal members meet
- * in a merge, and lookups in other inputs visit each page once.
+ * Unions, intersections and differences of sorted sets and sets. They read their inputs in the order of
+ * `hashedKey`, so equal members meet in a merge, and lookups in other inputs visit each page once.
  */
 
 import { compareBytes, equalBytes } from "../lib/bytes.ts";
@@ -27,7 +27,10 @@ export interface Operand {
 
 export type Aggregate = (total: number, score: number) => number;
 
-/** These generators yield `undefined` for other work than a result, so that the caller can pause. The results are not in score order. */
+/**
+ * These generators yield `undefined` for other work than a result, so that the caller can pause. The results
+ * are not in score order.
+ */
 export type ScoredOperation = (
   operands: readonly Operand[],
   aggregate: Aggregate,
@@ -80,7 +83,9 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
   }
 };
 
-/** Merges the first operand with those that are no larger, and looks its remaining members up in the others. */
+/**
+ * Merges the first operand with those that are no larger, and looks its remaining members up in the others.
+ */
 export const subtractScored: ScoredOperation = function* (operands, _aggregate, work) {
   const size = sizeOf(operands[0]!);
   const searched = operands.filter((operand) => sizeOf(operand) > size);

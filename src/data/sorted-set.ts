@@ -1,10 +1,12 @@
 /**
- * A sorted set of n members is one tree of 2n items. The first n find a member's score, and the others are in the order of the set:
+ * A sorted set of n members is one tree of 2n items. The first n find a member's score, and the others are in
+ * the order of the set:
  *
  *     hashedKey(member)    -> score
  *     0x80, score, member  -> nothing
  *
- * A score is a big-endian double with its sign bit flipped, or all bits if it is negative, so that bytes sort as numbers do.
+ * A score is a big-endian double with its sign bit flipped, or all bits if it is negative, so that bytes sort
+ * as numbers do.
  */
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
 import { Collection } from "./collection.ts";
@@ -32,7 +34,9 @@ export interface RankRange {
 
 const ORDERED = 0x80;
 const MEMBER_OFFSET = 9;
-/** Redis scans a sorted set up to this size in one step and in order, and programs have come to rely on that. */
+/**
+ * Redis scans a sorted set up to this size in one step and in order, and programs have come to rely on that.
+ */
 const ORDERED_SCAN_MEMBERS_MAX = 128;
 const REMOVED_AT_A_TIME = 32;
 const scratch = new DataView(new ArrayBuffer(8));
@@ -48,7 +52,10 @@ export function createSortedSet(transaction: Transaction, key: Uint8Array, deadl
   return new SortedSet(Collection.create(transaction, key, "zset", deadline));
 }
 
-/** Members in the order of their scores, and then of their bytes. A score must not be NaN, and -0 is stored as 0. */
+/**
+ * Members in the order of their scores, and then of their bytes. A score must not be NaN, and -0 is stored as
+ * 0.
+ */
 export class SortedSet {
   readonly collection: Collection;
 
@@ -117,7 +124,10 @@ export class SortedSet {
     return this.#rankOfKey(includesEqual ? prefixEnd(prefix)! : prefix);
   }
 
-  /** Like `countBelowScore`, by the bytes of the members. As in Redis, the result is unspecified if their scores contradict that order. */
+  /**
+   * Like `countBelowScore`, by the bytes of the members. As in Redis, the result is unspecified if their
+   * scores contradict that order.
+   */
   countBelowMember(member: Uint8Array, includesEqual: boolean): number {
     const { score } = this.entryAt(0);
     if (score === this.entryAt(this.size - 1).score)

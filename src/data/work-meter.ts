@@ -1,10 +1,13 @@
 /**
- * The bound on the work of a command. A node has one event loop, so no other client is served until a command ends or pauses.
+ * The bound on the work of a command. A node has one event loop, so no other client is served until a command
+ * ends or pauses.
  *
- * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key and page that it reads, the
- * tree for each search, and the runner for each step of a command, so most commands never see the meter. After a fraction of a millisecond
- * of charged work, the meter reads the clock: it sends the Raft heartbeats that are due, and aborts the transaction if it has used too much
- * CPU time. The charged amounts only decide how often that happens. `docs/internals/decisions/work-limits.md` has the reasons.
+ * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key
+ * and page that it reads, the tree for each search, and the runner for each step of a command, so most
+ * commands never see the meter. After a fraction of a millisecond of charged work, the meter reads the clock:
+ * it sends the Raft heartbeats that are due, and aborts the transaction if it has used too much CPU time. The
+ * charged amounts only decide how often that happens. `docs/internals/decisions/work-limits.md` has the
+ * reasons.
  */
 import { TransactionAborted } from "./errors.ts";
 
@@ -43,7 +46,10 @@ export const HELD_ITEM_BYTES = 64;
 /** The clock is read after this many charged bytes. Each step also counts as `OPERATION_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
 const OPERATION_BYTES = 1024;
-/** Each new item raises the limit of a command by this much, up to this share of it. So a bulk load that takes about a second completes. */
+/**
+ * Each new item raises the limit of a command by this much, up to this share of it. So a bulk load that takes
+ * about a second completes.
+ */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
 
@@ -89,7 +95,10 @@ export class WorkMeter implements Work {
     this.keepAlive = keepAlive;
   }
 
-  /** The time from the first check of the current measurement to its latest. A read uses it to decide when to pause. */
+  /**
+   * The time from the first check of the current measurement to its latest. A read uses it to decide when to
+   * pause.
+   */
   get elapsedMs(): number {
     return this.#current?.elapsedMs ?? 0;
   }
@@ -136,7 +145,10 @@ export class WorkMeter implements Work {
     this.#current!.subject = "script";
   }
 
-  /** Exempts up to `cpuMs` from the limit. What the work so far has not needed lapses, so cheap commands save nothing for an expensive one. */
+  /**
+   * Exempts up to `cpuMs` from the limit. What the work so far has not needed lapses, so cheap commands save
+   * nothing for an expensive one.
+   */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;
     this.#current!.isTransaction = true;
@@ -168,7 +180,10 @@ export class WorkMeter implements Work {
     );
   }
 
-  /** Sends overdue heartbeats, and throws `CpuLimitExceeded` if the current measurement has exceeded its limit. */
+  /**
+   * Sends overdue heartbeats, and throws `CpuLimitExceeded` if the current measurement has exceeded its
+   * limit.
+   */
   check(): void {
     this.#bytes = 0;
     const nowMs = this.#clock.nowMs();

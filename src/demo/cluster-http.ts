@@ -12,7 +12,10 @@ export interface HttpNode extends PlannedNode {
   readonly httpAddress: string;
 }
 
-/** Without `firstPort` the ports listen on loopback only, so that an upgrade exposes no new port to the network. */
+/**
+ * Without `firstPort` the ports listen on loopback only, so that an upgrade exposes no new port to the
+ * network.
+ */
 export function withHttpPorts(
   nodes: readonly PlannedNode[],
   firstPort: number | undefined,

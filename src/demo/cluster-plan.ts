@@ -1,4 +1,7 @@
-/** Which nodes `flotilla start` runs: those of a new cluster, or those that the cluster in the data directory consists of now. */
+/**
+ * Which nodes `flotilla start` runs: those of a new cluster, or those that the cluster in the data directory
+ * consists of now.
+ */
 import { join } from "node:path";
 import { type DisplacedNode, type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
 import type { FileSystem } from "../env/env.ts";

@@ -4,8 +4,8 @@ import { dirname, join } from "node:path";
 import { SECRET_FILE } from "../cluster/membership/identity.ts";
 
 /**
- * Gives nodes that are started together a common secret, in their data directories. With it they prove their identity to each other, so the
- * cluster can have users without any preparation.
+ * Gives nodes that are started together a common secret, in their data directories. With it they prove their
+ * identity to each other, so the cluster can have users without any preparation.
  */
 export function shareSecret(directories: readonly string[]): void {
   const paths = directories.map((directory) => join(directory, SECRET_FILE));

@@ -73,7 +73,8 @@ export class Controller {
 
   async addNode(): Promise<void> {
     this.#requireRoom();
-    // A cluster with users admits a node only with a token. Creating one also proves that there is a majority.
+    // A cluster with users admits a node only with a token. Creating one also proves that there is a
+    // majority.
     const token = await this.#ask("cannot add a node", (client) => client.createToken());
     this.#requireRoom();
     const node = this.#supervise(this.#parts.prepareJoin(this.addresses, token));
@@ -93,7 +94,9 @@ export class Controller {
     this.#load.stop();
   }
 
-  /** Waits until no node is starting or stopping and the load has reported its results, or for `timeoutMs`. */
+  /**
+   * Waits until no node is starting or stopping and the load has reported its results, or for `timeoutMs`.
+   */
   async settle(timeoutMs: number): Promise<void> {
     const { clock } = this.#parts;
     const deadlineMs = clock.nowMs() + timeoutMs;

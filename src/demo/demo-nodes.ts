@@ -83,7 +83,10 @@ function launch(
   };
 }
 
-/** A paused node cannot notice that this process was killed. This shell notices, and resumes the node so that it stops by itself. */
+/**
+ * A paused node cannot notice that this process was killed. This shell notices, and resumes the node so that
+ * it stops by itself.
+ */
 function resumeWhenOrphaned(pid: number): Subprocess | undefined {
   // An image without a shell needs no guard: its processes end with the container.
   if (Bun.which("/bin/sh") === null) return undefined;

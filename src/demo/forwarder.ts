@@ -15,7 +15,10 @@ const REQUEST_HEADERS = [
   "x-requested-with",
 ];
 const HOP_BY_HOP_HEADERS = ["connection", "keep-alive", "transfer-encoding"];
-/** A node answers a read within its request timeout of 5 s, unless a signal from outside the demo has paused it. */
+/**
+ * A node answers a read within its request timeout of 5 s, unless a signal from outside the demo has paused
+ * it.
+ */
 const READ_MS_MAX = 7000;
 
 export class Forwarder {
@@ -33,7 +36,8 @@ export class Forwarder {
     const body = isRead ? null : await request.bytes();
     const tried = new Set<SupervisedNode>();
     while (!request.signal.aborted) {
-      // A node that has just started may not know its leaders yet. Staying with one node also keeps successive metrics comparable.
+      // A node that has just started may not know its leaders yet. Staying with one node also keeps
+      // successive metrics comparable.
       const [node] = this.#nodes()
         .filter((candidate) => candidate.state === "running" && !tried.has(candidate))
         .sort((a, b) => a.runningSinceMs - b.runningSinceMs);
@@ -71,7 +75,10 @@ function relayed(response: Response): Response {
   return new Response(response.body && relayedBody(response.body), { status: response.status, headers });
 }
 
-/** If the node fails within the body, the client's connection is reset, so that a part cannot pass for the whole. */
+/**
+ * If the node fails within the body, the client's connection is reset, so that a part cannot pass for the
+ * whole.
+ */
 function relayedBody(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
   const reader = body.getReader();
   return new ReadableStream({

@@ -1,6 +1,7 @@
 /**
- * The demo's load: one writer that sends a write at a time, and a checker that reads the writes back. After a fault, the writer measures
- * the interruption, and the checker reads everything again, since a read from before the fault proves nothing.
+ * The demo's load: one writer that sends a write at a time, and a checker that reads the writes back. After a
+ * fault, the writer measures the interruption, and the checker reads everything again, since a read from
+ * before the fault proves nothing.
  */
 
 import { type Client, FlotillaError } from "../client/client.ts";

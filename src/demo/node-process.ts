@@ -1,4 +1,7 @@
-/** Starts a node as a child process. It stops when its standard input ends, so it does not outlive this process. */
+/**
+ * Starts a node as a child process. It stops when its standard input ends, so it does not outlive this
+ * process.
+ */
 import type { Subprocess } from "bun";
 import { isSettingVariable } from "../node/command-line/settings-variables.ts";
 import { selfCommand } from "./self.ts";
@@ -19,7 +22,8 @@ interface NodeListener {
 /** `args`: the arguments of `flotilla node`. */
 export function spawnNode(args: readonly string[], listener: NodeListener): NodeProcess {
   const child = Bun.spawn([...selfCommand("node"), ...args, "--stop-with-stdin"], {
-    // These variables describe one node. Inherited, they could make all nodes advertise one address or join another cluster.
+    // These variables describe one node. Inherited, they could make all nodes advertise one address or join
+    // another cluster.
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !isSettingVariable(name))),
     stdin: "pipe",
     stdout: "pipe",

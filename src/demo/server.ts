@@ -1,4 +1,7 @@
-/** The demo's HTTP server: the console's page, the routes that control the demo, and the HTTP API of the nodes. */
+/**
+ * The demo's HTTP server: the console's page, the routes that control the demo, and the HTTP API of the
+ * nodes.
+ */
 import type { Clock } from "../env/env.ts";
 import type { HttpResponse } from "../server/http/connection/response.ts";
 import { consoleResponse } from "../server/http/console-page.ts";

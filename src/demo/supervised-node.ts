@@ -9,7 +9,10 @@ export interface NodeLauncher {
   readonly id: string;
   readonly address: string;
   readonly httpAddress: string;
-  /** `onReady`: the node knows a leader of every shard. `onJoined` gets the node's explanation of what its join changes. */
+  /**
+   * `onReady`: the node knows a leader of every shard. `onJoined` gets the node's explanation of what its
+   * join changes.
+   */
   launch(onServes: () => void, onReady: () => void, onJoined: (text: string) => void): LaunchedNode;
 }
 

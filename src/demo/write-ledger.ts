@@ -1,6 +1,7 @@
 /**
- * Records which writes of the load were acknowledged, and compares that with the store. Each write has a key of its own, so no later
- * write can hide the loss of an earlier one. To bound memory and disk space, the oldest writes are checked a last time and deleted.
+ * Records which writes of the load were acknowledged, and compares that with the store. Each write has a key
+ * of its own, so no later write can hide the loss of an earlier one. To bound memory and disk space, the
+ * oldest writes are checked a last time and deleted.
  */
 import { type Client, FlotillaError } from "../client/client.ts";
 import { fromUtf8 } from "../lib/bytes.ts";

@@ -27,7 +27,10 @@ interface WaitingJob {
   readonly reject: (error: Error) => void;
 }
 
-/** The program of the thread, which `scripts/package.ts` puts here. So it is also there when a program is bundled into one file. */
+/**
+ * The program of the thread, which `scripts/package.ts` puts here. So it is also there when a program is
+ * bundled into one file.
+ */
 declare const WORKER_SOURCE: string;
 
 /**

@@ -12,7 +12,10 @@ import { readNoWait } from "./system-calls.ts";
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
 
-/** `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may reduce. */
+/**
+ * `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may
+ * reduce.
+ */
 export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): FileSystem {
   const held = new HeldDirectories();
   return {

@@ -4,8 +4,9 @@
  * An orderly close here empties the queue, sends FIN (`shutdown`), reads until the other side's FIN so that
  * no reset overtakes the last bytes, and then closes. A timeout bounds that wait.
  *
- * With a certificate, an accepted connection may begin with a TLS handshake, which no command and no preamble begins with. Bun then
- * continues it on the same socket. An outgoing connection is opened for its handler once the certificate of the other side was checked.
+ * With a certificate, an accepted connection may begin with a TLS handshake, which no command and no preamble
+ * begins with. Bun then continues it on the same socket. An outgoing connection is opened for its handler
+ * once the certificate of the other side was checked.
  *
  * An exception in a handler is a broken invariant. Bun would pass it to the socket's error callback; here it
  * becomes an uncaught exception and ends the process.

@@ -2,7 +2,10 @@ import * as nodeFs from "node:fs";
 import type { CachedReads } from "./env.ts";
 import type { ReadNoWait } from "./system-calls.ts";
 
-/** Some file systems refuse every read that must not wait. A file counts as such after this many useless fetches in a row. */
+/**
+ * Some file systems refuse every read that must not wait. A file counts as such after this many useless
+ * fetches in a row.
+ */
 const USELESS_FETCHES_MAX = 8;
 
 /** `CachedReads` of an open file on Linux: `preadv2` with `RWF_NOWAIT`, and a read in Bun's thread pool. */

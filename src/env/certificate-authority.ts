@@ -1,7 +1,7 @@
 /**
- * Makes the certificates of a cluster with `openssl`: those of its own authority, of nodes and of users. A node's certificate names the
- * node, a user's the user: `flotilla:node:n1`, `flotilla:user:app`. The name is one of the certificate's alternative names, where both
- * sides of a connection look for it.
+ * Makes the certificates of a cluster with `openssl`: those of its own authority, of nodes and of users. A
+ * node's certificate names the node, a user's the user: `flotilla:node:n1`, `flotilla:user:app`. The name is
+ * one of the certificate's alternative names, where both sides of a connection look for it.
  */
 import { X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -37,7 +37,9 @@ export function authorityIn(directory: string): CertificatePaths {
   return pathsIn(directory, AUTHORITY);
 }
 
-/** Creates an authority in `directory`. Refuses to replace one: its certificates would all become worthless. */
+/**
+ * Creates an authority in `directory`. Refuses to replace one: its certificates would all become worthless.
+ */
 export function createAuthority(directory: string): CertificatePaths {
   const paths = authorityIn(directory);
   if (exists(paths.key) || exists(paths.cert)) {
@@ -58,8 +60,8 @@ export function createAuthority(directory: string): CertificatePaths {
 }
 
 /**
- * Creates or replaces the certificate of a node. `hosts`: names and addresses at which clients reach it, beside those of its own machine;
- * by default those of the certificate that is replaced.
+ * Creates or replaces the certificate of a node. `hosts`: names and addresses at which clients reach it,
+ * beside those of its own machine; by default those of the certificate that is replaced.
  */
 export function createNodeCertificate(
   directory: string,
@@ -146,7 +148,10 @@ function hostsIn(certificate: X509Certificate | undefined): string[] {
     .map((host) => (host === "0:0:0:0:0:0:0:1" ? "::1" : host));
 }
 
-/** Makes a key and a certificate, signed by `authority` or by itself. They appear together, so that a node never reads half of them. */
+/**
+ * Makes a key and a certificate, signed by `authority` or by itself. They appear together, so that a node
+ * never reads half of them.
+ */
 function make(
   directory: string,
   name: string,

@@ -1,4 +1,7 @@
-/** Predicts whether peers and clients will accept a node's certificate. The TLS library remains the one that authenticates connections. */
+/**
+ * Predicts whether peers and clients will accept a node's certificate. The TLS library remains the one that
+ * authenticates connections.
+ */
 import { X509Certificate } from "node:crypto";
 
 export interface CertificateChain {

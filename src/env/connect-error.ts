@@ -24,7 +24,10 @@ export function connectError(remote: string, error: unknown): ConnectError {
   return new ConnectError(code, `cannot connect to ${remote}: ${why}`, { cause: error });
 }
 
-/** The error for an untrusted certificate, an unusable key, or a server without TLS. Its code is `EPROTO`; a retry would not help. */
+/**
+ * The error for an untrusted certificate, an unusable key, or a server without TLS. Its code is `EPROTO`; a
+ * retry would not help.
+ */
 export function tlsError(remote: string, reason: string): ConnectError {
   const explained = TLS_REASONS.find(([pattern]) => pattern.test(reason))?.[1] ?? reason;
   return new ConnectError("EPROTO", `cannot connect to ${remote} with TLS: ${explained}`);

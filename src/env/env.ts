@@ -49,14 +49,17 @@ export interface Clock {
   nowMs(): number;
   /** Milliseconds since the Unix epoch. May jump. */
   wallMs(): number;
-  /** The CPU time of this thread in milliseconds. It stands still while the process is paused or waits. Simulated clocks do not have this. */
+  /**
+   * The CPU time of this thread in milliseconds. It stands still while the process is paused or waits.
+   * Simulated clocks do not have this.
+   */
   cpuMs?(): number;
   /** Calls `callback` once, after `delayMs` or a little more. */
   timer(delayMs: number, callback: () => void): Timer;
   /**
    * Calls `callback` once at the end of this turn of the event loop, after the I/O events that are ready now.
-   * Callbacks added during an end of turn run in the same one, after those before them. If that takes long, the rest runs
-   * at the end of the next turn, so that the sockets are served in between.
+   * Callbacks added during an end of turn run in the same one, after those before them. If that takes long,
+   * the rest runs at the end of the next turn, so that the sockets are served in between.
    */
   endOfTurn(callback: () => void): void;
 }
@@ -78,15 +81,15 @@ export class FileError extends FatalError {
 }
 
 /**
- * Files. Reads and writes are synchronous, because the page cache usually serves them in about a microsecond, which is less than a handoff
- * to another thread costs. Only syncs, which wait for the disk, are asynchronous. Every method throws `FileError`. Paths are absolute, or
- * relative to the working directory.
+ * Files. Reads and writes are synchronous, because the page cache usually serves them in about a microsecond,
+ * which is less than a handoff to another thread costs. Only syncs, which wait for the disk, are
+ * asynchronous. Every method throws `FileError`. Paths are absolute, or relative to the working directory.
  */
 export interface FileSystem {
   /**
-   * Opens a file. `create`: a new file for reading and writing, fails with EEXIST; `write`: an existing file for
-   * reading and writing, fails with EMLINK if the file has another name (a hard link); `read`: an existing file for
-   * reading.
+   * Opens a file. `create`: a new file for reading and writing, fails with EEXIST; `write`: an existing file
+   * for reading and writing, fails with EMLINK if the file has another name (a hard link); `read`: an
+   * existing file for reading.
    */
   open(path: string, mode: "create" | "write" | "read"): FileHandle;
   exists(path: string): boolean;
@@ -94,7 +97,10 @@ export interface FileSystem {
   list(directory: string): string[];
   /** Creates a directory and its parents. */
   makeDirectory(directory: string): void;
-  /** Removes an empty directory; fails with ENOENT and ENOTEMPTY. Durable only after `syncDirectory` of its parent. */
+  /**
+   * Removes an empty directory; fails with ENOENT and ENOTEMPTY. Durable only after `syncDirectory` of its
+   * parent.
+   */
   removeDirectory(directory: string): void;
   /**
    * Renames a file, replacing any file at `to`, or a directory if `to` is free. Durable only after
@@ -104,8 +110,8 @@ export interface FileSystem {
   /** Creates the hard link `to` to the file `from`; fails with EEXIST. Durable only after `syncDirectory`. */
   link(from: string, to: string): void;
   /**
-   * Keeps a directory open until `release`. Syncs of it need no file descriptor then, so they work when the process has
-   * none left.
+   * Keeps a directory open until `release`. Syncs of it need no file descriptor then, so they work when the
+   * process has none left.
    */
   holdDirectory(directory: string): FileLock;
   /** Removes a file, if it exists. Durable only after `syncDirectory`. */
@@ -129,7 +135,10 @@ export interface FileLock {
 
 /** Reads of a file that never block the thread on the disk. */
 export interface CachedReads {
-  /** Reads all `length` bytes if the system has them in memory. Otherwise it returns `false`, and the system starts to fetch them. */
+  /**
+   * Reads all `length` bytes if the system has them in memory. Otherwise it returns `false`, and the system
+   * starts to fetch them.
+   */
   read(target: Uint8Array, length: number, position: number): boolean;
   /** Resolves when the bytes are in memory; with `false` if they cannot all be read. One call at a time. */
   fetch(length: number, position: number): Promise<boolean>;
@@ -138,7 +147,10 @@ export interface CachedReads {
 /** An open file. The caller closes it. */
 export interface FileHandle {
   readonly path: string;
-  /** `undefined`: the file is closed, or the system has no such reads for it. The latter may show only after the first of them. */
+  /**
+   * `undefined`: the file is closed, or the system has no such reads for it. The latter may show only after
+   * the first of them.
+   */
   readonly cached?: CachedReads | undefined;
   /** Length in bytes. */
   size(): number;
@@ -152,7 +164,10 @@ export interface FileHandle {
    * call.
    */
   write(bytes: Uint8Array, start: number, end: number, position: number): void;
-  /** Makes the file's data and length durable (fdatasync), without blocking the thread. Rejects with `FileError`. */
+  /**
+   * Makes the file's data and length durable (fdatasync), without blocking the thread. Rejects with
+   * `FileError`.
+   */
   sync(): Promise<void>;
   /** Like `sync`, but blocks. For start-up, small administrative files and background threads. */
   syncNow(): void;
@@ -186,13 +201,14 @@ export class ConnectError extends Error {
 /** Byte streams between processes. */
 export interface Transport {
   /**
-   * Listens; rejects with a `ListenError` (`EADDRINUSE`, ...). Port 0 picks a free one. With a certificate it accepts TLS and plain
-   * connections on the same port.
+   * Listens; rejects with a `ListenError` (`EADDRINUSE`, ...). Port 0 picks a free one. With a certificate it
+   * accepts TLS and plain connections on the same port.
    */
   listen(host: string, port: number, handler: ConnectionHandler): Promise<Listener>;
   /**
-   * Starts to connect. `isEncrypted` chooses TLS or plain TCP, and defaults to the transport's setting. The handler's `opened` or `closed`
-   * reports the result. If the connection never opened, `closed` gets a `ConnectError`.
+   * Starts to connect. `isEncrypted` chooses TLS or plain TCP, and defaults to the transport's setting. The
+   * handler's `opened` or `closed` reports the result. If the connection never opened, `closed` gets a
+   * `ConnectError`.
    */
   connect(host: string, port: number, handler: ConnectionHandler, isEncrypted?: boolean): Connection;
   /** The certificate of this process; `undefined`: it has none, and accepts no TLS. */
@@ -220,7 +236,10 @@ export interface ConnectionHandler {
   closed(connection: Connection, error: Error | undefined): void;
 }
 
-/** The certificate with which this process listens and connects. Times are in milliseconds since the Unix epoch. */
+/**
+ * The certificate with which this process listens and connects. Times are in milliseconds since the Unix
+ * epoch.
+ */
 export interface OwnCertificate {
   /** The names of nodes and users in it, for example `flotilla:node:n1`. */
   readonly names: readonly string[];
@@ -232,7 +251,8 @@ export interface OwnCertificate {
 /** What the other side of an encrypted connection has proven. */
 export interface Encryption {
   /**
-   * The names of nodes and users in its certificate. Empty unless the certificate is valid and signed by this side's certificate authority.
+   * The names of nodes and users in its certificate. Empty unless the certificate is valid and signed by this
+   * side's certificate authority.
    */
   readonly names: readonly string[];
   /** Why its certificate was rejected; `undefined`: it was accepted, or there is none. */

@@ -20,8 +20,8 @@ export function codeOf(error: unknown): string {
 }
 
 /**
- * Refuses a file that has another name, which another directory may use for its own data: each would write into the
- * other's. Package managers install files that way, and `cp -l` makes such copies.
+ * Refuses a file that has another name, which another directory may use for its own data: each would write
+ * into the other's. Package managers install files that way, and `cp -l` makes such copies.
  */
 export function refuseOtherNames(path: string, links: number): void {
   if (links <= 1) return;

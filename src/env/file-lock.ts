@@ -1,11 +1,13 @@
 /**
  * Locks a file against other processes, and against a second open of it in this one.
  *
- * On Linux it is an open file description lock, which ends with the descriptor that took it. A POSIX record lock would
- * end as soon as the process closes any descriptor of the file, for example after a backup has copied the directory.
- * Elsewhere, and where the system has no such locks, SQLite takes a POSIX lock: an exclusive transaction on the file.
+ * On Linux it is an open file description lock, which ends with the descriptor that took it. A POSIX record
+ * lock would end as soon as the process closes any descriptor of the file, for example after a backup has
+ * copied the directory. Elsewhere, and where the system has no such locks, SQLite takes a POSIX lock: an
+ * exclusive transaction on the file.
  *
- * Both lock the bytes that SQLite locks, so each sees the other. Earlier versions of this program used SQLite only.
+ * Both lock the bytes that SQLite locks, so each sees the other. Earlier versions of this program used SQLite
+ * only.
  */
 
 import { Database } from "bun:sqlite";
@@ -22,8 +24,8 @@ const SQLITE_LOCK_BYTES = 512;
 const WITHOUT_LOCKS: readonly string[] = ["ENOLCK", "EOPNOTSUPP", "ENOSYS"];
 
 /**
- * Locks `path`, creating the file. Returns `undefined` if it is locked already. Throws `FileError` if it can't be
- * locked. `lock` replaces the system call in tests.
+ * Locks `path`, creating the file. Returns `undefined` if it is locked already. Throws `FileError` if it
+ * can't be locked. `lock` replaces the system call in tests.
  */
 export function lockFile(path: string, lock: LockBytes | undefined = lockBytes()): FileLock | undefined {
   if (nodeFs.existsSync(path)) refuseOtherNames(path, nodeFs.statSync(path).nlink);
@@ -75,7 +77,9 @@ function lockWithSqlite(path: string): FileLock | undefined {
   return { release: () => held.close() };
 }
 
-/** What earlier versions reported for a directory in which no file can be created. Programs may look for it. */
+/**
+ * What earlier versions reported for a directory in which no file can be created. Programs may look for it.
+ */
 const CANNOT_CREATE = "SQLITE_CANTOPEN";
 const CREATE_REFUSALS: readonly string[] = ["EACCES", "EPERM", "ENOENT", "ENOTDIR", "EROFS"];
 
@@ -111,7 +115,10 @@ export function lockHolder(path: string): number | undefined {
   return undefined;
 }
 
-/** The list of locks does not name the process of an open file description lock, but each process lists its own. */
+/**
+ * The list of locks does not name the process of an open file description lock, but each process lists its
+ * own.
+ */
 function processWithLock(inode: number): number | undefined {
   const pids = nodeFs.readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.map(Number).find((pid) => {

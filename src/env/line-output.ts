@@ -4,7 +4,10 @@ import type { LogFormat } from "./env.ts";
 import { logLine } from "./log-line.ts";
 import { isWritable } from "./system-calls.ts";
 
-/** Writes bytes from `from` on, and returns how many were taken: 0 if the reader takes none now. Throws if there is no reader. */
+/**
+ * Writes bytes from `from` on, and returns how many were taken: 0 if the reader takes none now. Throws if
+ * there is no reader.
+ */
 export type TakeBytes = (bytes: Uint8Array, from: number) => number;
 
 interface Waiting {
@@ -22,9 +25,9 @@ const EXIT_WAIT_MS_MAX = 300;
 const PIECE_BYTES = 512;
 
 /**
- * Writes whole lines to standard output or standard error, and never waits for the reader. A plain write to a pipe that is not read, or to
- * a terminal after Ctrl-S, would stop the whole process. When too many lines wait, new ones are dropped, and their number is written as
- * soon as the reader goes on.
+ * Writes whole lines to standard output or standard error, and never waits for the reader. A plain write to a
+ * pipe that is not read, or to a terminal after Ctrl-S, would stop the whole process. When too many lines
+ * wait, new ones are dropped, and their number is written as soon as the reader goes on.
  */
 export class LineOutput {
   /** The format of the line that reports dropped lines. */
@@ -132,8 +135,9 @@ function nonBlocking(descriptor: number): TakeBytes {
 }
 
 /**
- * Opens a pipe or terminal a second time, as non-blocking. Changing the descriptor itself would change it for all processes that share it,
- * such as the user's shell. `undefined` for a socket, for another user's terminal, and on systems without /proc.
+ * Opens a pipe or terminal a second time, as non-blocking. Changing the descriptor itself would change it for
+ * all processes that share it, such as the user's shell. `undefined` for a socket, for another user's
+ * terminal, and on systems without /proc.
  */
 function openAgain(descriptor: number): number | undefined {
   try {

@@ -22,7 +22,9 @@ function jsonValue(this: Fields, key: string, value: unknown): unknown {
   return needsText ? asText(original) : value;
 }
 
-/** A nested object becomes one field per property, such as `syncMs.p99=12`: JSON would need escaped quotes. */
+/**
+ * A nested object becomes one field per property, such as `syncMs.p99=12`: JSON would need escaped quotes.
+ */
 function formatFields(fields: Fields | undefined, prefix: string): string {
   let text = "";
   for (const [key, value] of Object.entries(fields ?? {})) {

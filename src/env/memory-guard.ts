@@ -1,11 +1,15 @@
-/** Shares of the memory limit: from where garbage is collected, and how much the process must grow before the next collection. */
+/**
+ * Shares of the memory limit: from where garbage is collected, and how much the process must grow before the
+ * next collection.
+ */
 const COLLECTION_SHARE = 0.6;
 const GROWTH_SHARE = 0.05;
 const CHECK_MS = 100;
 
 /**
- * Collects garbage whenever the process comes near its memory limit. The runtime lets the buffers of large requests pile up to several
- * hundred megabytes, which is harmless on a large machine, but gets a small container killed.
+ * Collects garbage whenever the process comes near its memory limit. The runtime lets the buffers of large
+ * requests pile up to several hundred megabytes, which is harmless on a large machine, but gets a small
+ * container killed.
  */
 export function guardMemory(limitBytes: number): void {
   const check = memoryCheck(limitBytes, process.memoryUsage.rss, () => Bun.gc(true));

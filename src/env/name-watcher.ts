@@ -14,8 +14,8 @@ interface WatchedName {
 }
 
 /**
- * Notices when a name gets new addresses, as a restarted container's does, so that connections bypass Bun's outdated cache. Lookups
- * run beside the connection attempts, so a slow resolver delays none of them.
+ * Notices when a name gets new addresses, as a restarted container's does, so that connections bypass Bun's
+ * outdated cache. Lookups run beside the connection attempts, so a slow resolver delays none of them.
  */
 export class NameWatcher {
   readonly #names = new Map<string, WatchedName>();

@@ -1,6 +1,6 @@
 /**
- * Outgoing connections through `node:net`, for the client library on Node. Bun has it too, but its own sockets (`bun-transport.ts`) cost
- * less.
+ * Outgoing connections through `node:net`, for the client library on Node. Bun has it too, but its own
+ * sockets (`bun-transport.ts`) cost less.
  */
 import { connect, isIP, Socket } from "node:net";
 import { connect as connectWithTls, type TLSSocket } from "node:tls";
@@ -13,14 +13,17 @@ import { isMovedNode, type TlsTexts } from "./system-certificates.ts";
 const KEEP_ALIVE_MS = 60_000;
 
 /**
- * `tls`: encrypt all connections. `finishStallMs`: how long a connection that is finishing waits for the other side before it is
- * destroyed.
+ * `tls`: encrypt all connections. `finishStallMs`: how long a connection that is finishing waits for the
+ * other side before it is destroyed.
  */
 export function netTransport(tls?: TlsTexts, finishStallMs = 5_000): Pick<Transport, "connect"> {
   return { connect: (host, port, handler) => new NetConnection(host, port, handler, tls, finishStallMs) };
 }
 
-/** After `finish` or `destroy` the handler only gets `closed`. Without an `ended` handler, the connection finishes when the other side does. */
+/**
+ * After `finish` or `destroy` the handler only gets `closed`. Without an `ended` handler, the connection
+ * finishes when the other side does.
+ */
 class NetConnection implements Connection {
   readonly remote: string;
   state: unknown = undefined;
@@ -48,7 +51,8 @@ class NetConnection implements Connection {
     try {
       socket = tls === undefined ? connect(options, opened) : encrypted(options, tls, this.remote, opened);
     } catch (error) {
-      // Node throws at once if a key is unusable. The handler learns of it through `closed`, as of any other failure.
+      // Node throws at once if a key is unusable. The handler learns of it through `closed`, as of any other
+      // failure.
       socket = new Socket().destroy(error as Error);
     }
     socket.setNoDelay(true);

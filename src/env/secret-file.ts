@@ -4,7 +4,10 @@ import { readSmallFile } from "./text-file.ts";
 
 const SECRET_CHARACTERS_MIN = 32;
 
-/** A file with a secret in each line, the one in use first. It is read again each time, so that secrets can be replaced. */
+/**
+ * A file with a secret in each line, the one in use first. It is read again each time, so that secrets can be
+ * replaced.
+ */
 export class SecretFile {
   readonly #path: string;
   readonly #log: Log;
@@ -35,8 +38,9 @@ export class SecretFile {
 }
 
 /**
- * Version 0.2.0 reads every secret file as UTF-8, even a binary or UTF-16 one. If that yields valid secrets, a node still proves itself with
- * the first of them, so that rolling upgrades work. A node accepts all forms of a secret, so the encoding may differ between nodes.
+ * Version 0.2.0 reads every secret file as UTF-8, even a binary or UTF-16 one. If that yields valid secrets,
+ * a node still proves itself with the first of them, so that rolling upgrades work. A node accepts all forms
+ * of a secret, so the encoding may differ between nodes.
  */
 function readSecrets(path: string): readonly string[] {
   const bytes = readSmallFile(path);

@@ -4,18 +4,22 @@ import { readFileSync, readlinkSync } from "node:fs";
 const SIGNALS = { SIGTERM: 15, SIGINT: 2, SIGHUP: 1 } as const;
 
 /**
- * One request to stop often arrives several times: `bun run` passes on a signal that the terminal or systemd has sent to the whole group.
- * Signals in the first second are one request.
+ * One request to stop often arrives several times: `bun run` passes on a signal that the terminal or systemd
+ * has sent to the whole group. Signals in the first second are one request.
  */
 const SAME_REQUEST_MS = 900;
-/** After the second, the event loop still turns for this long, so that a signal that came during a long turn counts as early. */
+/**
+ * After the second, the event loop still turns for this long, so that a signal that came during a long turn
+ * counts as early.
+ */
 const LATE_SIGNALS_MS = 100;
 
 /**
- * The requests to stop this process. The first signal, or the end of standard input, asks it to stop gracefully. A signal that comes a
- * second later or more ends it at once.
+ * The requests to stop this process. The first signal, or the end of standard input, asks it to stop
+ * gracefully. A signal that comes a second later or more ends it at once.
  *
- * A program creates it before it loads anything else: a signal that comes earlier is lost in a process with the id 1, and kills any other.
+ * A program creates it before it loads anything else: a signal that comes earlier is lost in a process with
+ * the id 1, and kills any other.
  */
 export class StopRequests {
   /** Resolves with the reason when the process should stop. */
@@ -76,8 +80,9 @@ function isIgnored(signal: number): boolean {
 }
 
 /**
- * `bun run` stops ignoring SIGHUP in the scripts that it starts, but traces of `nohup` remain: the shell has put the command into the
- * variable `_`, and a terminal as standard input was replaced by a /dev/null that can't be read.
+ * `bun run` stops ignoring SIGHUP in the scripts that it starts, but traces of `nohup` remain: the shell has
+ * put the command into the variable `_`, and a terminal as standard input was replaced by a /dev/null that
+ * can't be read.
  */
 function wasStartedByNohup(): boolean {
   if (/(^|\/)nohup$/.test(process.env._ ?? "")) return true;

@@ -3,8 +3,8 @@ import { dlopen, ptr, read } from "bun:ffi";
 import { constants } from "node:os";
 
 /**
- * Takes an exclusive open file description lock on `length` bytes from `start` on, without waiting. Returns `held` if
- * another one has locked any of them, and the name of the error if there is one.
+ * Takes an exclusive open file description lock on `length` bytes from `start` on, without waiting. Returns
+ * `held` if another one has locked any of them, and the name of the error if there is one.
  */
 export type LockBytes = (descriptor: number, start: number, length: number) => string;
 
@@ -59,7 +59,10 @@ export const lockBytes: () => LockBytes | undefined = binding(LINUX_LIBRARIES, (
   };
 });
 
-/** Reads what the page cache has, and starts to fetch the rest. Returns the number of bytes; -1: the file has no such reads. */
+/**
+ * Reads what the page cache has, and starts to fetch the rest. Returns the number of bytes; -1: the file has
+ * no such reads.
+ */
 export type ReadNoWait = (descriptor: number, target: Uint8Array, length: number, position: number) => number;
 
 const RWF_NOWAIT = 8;

@@ -1,6 +1,6 @@
 /**
- * The certificate of this process and the authority that it trusts, from PEM files. The files may be replaced while the process runs:
- * new connections then use the new ones.
+ * The certificate of this process and the authority that it trusts, from PEM files. The files may be replaced
+ * while the process runs: new connections then use the new ones.
  */
 import { createPrivateKey, type X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
@@ -93,7 +93,10 @@ export class CertificateFiles implements TlsSource {
       .join();
   }
 
-  /** Reads changed files. While only some are replaced they do not fit together, and the former ones stay in use. */
+  /**
+   * Reads changed files. While only some are replaced they do not fit together, and the former ones stay in
+   * use.
+   */
   #check(): void {
     const stamp = this.#currentStamp();
     if (stamp === this.#stamp) {
@@ -120,14 +123,18 @@ export class CertificateFiles implements TlsSource {
   }
 }
 
-/** The names of nodes and users in a certificate. Its text has other commas escaped, so that a name can't contain a second one. */
+/**
+ * The names of nodes and users in a certificate. Its text has other commas escaped, so that a name can't
+ * contain a second one.
+ */
 export function namesIn(certificate: X509Certificate): readonly string[] {
   return (certificate.subjectAltName ?? "").split(", ").flatMap((entry) => NAME.exec(entry)?.[1] ?? []);
 }
 
 /**
- * Whether a server whose certificate lacks its host's name is to be trusted all the same: if the certificate names a node, and the cluster's
- * own authority has signed it. Nodes move, and each may speak for the cluster. `code`: the fault of the certificate.
+ * Whether a server whose certificate lacks its host's name is to be trusted all the same: if the certificate
+ * names a node, and the cluster's own authority has signed it. Nodes move, and each may speak for the
+ * cluster. `code`: the fault of the certificate.
  */
 export function isMovedNode(
   code: string | undefined,

@@ -42,7 +42,8 @@ class SystemClock implements Clock {
     let done = 0;
     const untilMs = performance.now() + END_OF_TURN_MS_MAX;
     try {
-      // Reads the length each time, because callbacks may add to the queue. A long scan adds its next step for seconds.
+      // Reads the length each time, because callbacks may add to the queue. A long scan adds its next step
+      // for seconds.
       while (done < this.#endOfTurn.length) {
         this.#endOfTurn[done++]!();
         if (performance.now() > untilMs) break;

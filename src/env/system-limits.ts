@@ -2,7 +2,9 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import type { MachineLimits, MemoryUse } from "./env.ts";
 
-/** Where the memory limit of a control group is, by version: the folder of the groups, and the files in each. */
+/**
+ * Where the memory limit of a control group is, by version: the folder of the groups, and the files in each.
+ */
 const V1 = { folder: "/sys/fs/cgroup/memory", files: ["memory.limit_in_bytes"] } as const;
 const V2 = { folder: "/sys/fs/cgroup", files: ["memory.max", "memory.high"] } as const;
 
@@ -32,8 +34,8 @@ function openFilesMax(): number {
 }
 
 /**
- * The lowest memory limit of this process' control group and the groups around it. `read` returns the content of a
- * file, or throws.
+ * The lowest memory limit of this process' control group and the groups around it. `read` returns the content
+ * of a file, or throws.
  */
 export function groupMemoryBytes(read: (path: string) => string): number {
   let lowest = Number.POSITIVE_INFINITY;
@@ -48,7 +50,8 @@ export function groupMemoryBytes(read: (path: string) => string): number {
     if (controllers === undefined) continue;
     const version = controllers === "" ? V2 : controllers.split(",").includes("memory") ? V1 : undefined;
     if (version === undefined) continue;
-    // In a container the path may be that of the host, which does not exist here. Its own group is the top folder then.
+    // In a container the path may be that of the host, which does not exist here. Its own group is the top
+    // folder then.
     const names = rest.join(":").split("/").filter(Boolean);
     for (let length = names.length; length >= 0; length--) {
       const group = [version.folder, ...names.slice(0, length)].join("/");

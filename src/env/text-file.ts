@@ -7,7 +7,10 @@ import { attempt } from "./file-errors.ts";
 const FILE_MIB_MAX = 16;
 const CHUNK_BYTES = 16 * 1024;
 
-/** Returns the text of a file in UTF-8 or UTF-16, without byte order marks and with `\n` line endings. Throws `FileError`. */
+/**
+ * Returns the text of a file in UTF-8 or UTF-16, without byte order marks and with `\n` line endings. Throws
+ * `FileError`.
+ */
 export function readTextFile(path: string): string {
   return decodeText(readSmallFile(path));
 }

@@ -165,8 +165,8 @@ export class Gossip implements GossipView {
   }
 
   /**
-   * Call this from within long work that delays the ticks. This node then answers no probes, so it refutes the suspicions that they cause
-   * without having heard of them. Returns the messages to send.
+   * Call this from within long work that delays the ticks. This node then answers no probes, so it refutes
+   * the suspicions that they cause without having heard of them. Returns the messages to send.
    */
   keepAlive(nowMs: number): readonly GossipMessage[] {
     if (this.#hasLeft || nowMs < Math.max(this.#tickedMs, this.#keptAliveMs) + this.#options.probeMs)

@@ -41,7 +41,7 @@ export interface GossipOptions {
   readonly transmissions: number;
   /** How often each node sends a load. A node that misses one gets a later one. */
   readonly loadTransmissions: number;
-  /** Most bytes of facts on a ping or an ack. */
+  /** The maximum number of bytes of facts on a ping or an ack. */
   readonly piggybackBytesMax: number;
   /**
    * The shortest time between two loads that a node announces: the longer of `loadMs`, and `loadMsPerNode`
@@ -49,7 +49,7 @@ export interface GossipOptions {
    */
   readonly loadMs: number;
   readonly loadMsPerNode: number;
-  /** Most bytes of facts in a part of a full sync. */
+  /** The maximum number of bytes of facts in a part of a full sync. */
   readonly syncBytesMax: number;
   /**
    * The average time between the full syncs that a node starts: the longer of `syncMs`, and `syncMsPerFact`
@@ -59,7 +59,7 @@ export interface GossipOptions {
   readonly syncMsPerFact: number;
   /** The shortest time between two full syncs that a node starts. */
   readonly syncPauseMs: number;
-  /** Most full syncs that a node sends at a time. Further requests are ignored. */
+  /** The maximum number of full syncs that a node sends at a time. Further requests are ignored. */
   readonly syncsMax: number;
 }
 

@@ -25,7 +25,7 @@ export interface Relay {
   startedMs: number;
 }
 
-/** Most indirect probes that a node makes at a time. Further requests are ignored. */
+/** The maximum number of indirect probes that a node makes at a time. Further requests are ignored. */
 const RELAYS_MAX = 1024;
 export const SEQUENCES = 2 ** 32;
 

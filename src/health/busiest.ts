@@ -36,7 +36,10 @@ export interface ClusterBusiest extends Busiest {
 }
 
 const KEYS_MAX = 50;
-/** Among many keys with equal load, some are sampled a few times by chance. A listed estimate is at least this many standard errors. */
+/**
+ * Among many keys with equal load, some are sampled a few times by chance. A listed estimate is at least this
+ * many standard errors.
+ */
 const STANDARD_ERRORS_MIN = 3;
 
 /** Adds up the estimates of the nodes, and keeps the busiest keys. */
@@ -74,7 +77,10 @@ function commandsOf(same: readonly BusyKey[]): BusyKey["commands"] {
   return sums;
 }
 
-/** If requests were skipped, a key that was seen only in a quiet moment has no variance, but its count is still uncertain. */
+/**
+ * If requests were skipped, a key that was seen only in a quiet moment has no variance, but its count is
+ * still uncertain.
+ */
 function isReliable({ requests, variance }: Estimate, isSampled: boolean): boolean {
   return requests >= STANDARD_ERRORS_MIN * Math.sqrt(Math.max(variance, isSampled ? requests : 0));
 }

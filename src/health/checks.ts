@@ -1,4 +1,7 @@
-/** The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some fields out. */
+/**
+ * The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some
+ * fields out.
+ */
 
 import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
@@ -207,7 +210,10 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
   }
 }
 
-/** With fewer than three replicas, `checkRedundancy` gives this advice. A node that has just joined is no spare while moves are planned. */
+/**
+ * With fewer than three replicas, `checkRedundancy` gives this advice. A node that has just joined is no
+ * spare while moves are planned.
+ */
 function* checkSpares({
   featureLevel,
   nodes,

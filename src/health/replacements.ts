@@ -1,4 +1,7 @@
-/** A node that has joined with `--replaces` and the node that it replaces count as one, until either is removed. */
+/**
+ * A node that has joined with `--replaces` and the node that it replaces count as one, until either is
+ * removed.
+ */
 
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { type Finding, finding } from "./finding.ts";

@@ -34,7 +34,10 @@ function readingsOf({
   return history.readings(originMs + uptimeMs);
 }
 
-/** For each stretch of equal steps: the age at which it begins in seconds, the reads per second, and whether they are partial. */
+/**
+ * For each stretch of equal steps: the age at which it begins in seconds, the reads per second, and whether
+ * they are partial.
+ */
 function stretchesOf(...runs: readonly Run[]): unknown[] {
   return clusterHistory(runs.map(readingsOf))
     .filter((step, at, steps) => {

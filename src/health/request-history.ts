@@ -1,6 +1,7 @@
 /**
- * The request rates of the last hour. Each node records readings of its counters in a `RequestHistory`, and `clusterHistory` adds up
- * those of all nodes. A reading has an age by its node's monotonic clock instead of a timestamp, so the wall clocks need not agree.
+ * The request rates of the last hour. Each node records readings of its counters in a `RequestHistory`, and
+ * `clusterHistory` adds up those of all nodes. A reading has an age by its node's monotonic clock instead of
+ * a timestamp, so the wall clocks need not agree.
  */
 import type { NodeId } from "../../protocol/ids.ts";
 
@@ -38,7 +39,10 @@ export interface MissingNode {
 
 /** The body of `GET /v1/history`. */
 export interface ClusterHistory {
-  /** Oldest first. Each covers the `HISTORY_STEP_MS` that ended `ageMs` ago. A step that no node has recorded is absent. */
+  /**
+   * Oldest first. Each covers the `HISTORY_STEP_MS` that ended `ageMs` ago. A step that no node has recorded
+   * is absent.
+   */
   readonly steps: readonly (Rates & { readonly ageMs: number })[];
   readonly missing: readonly MissingNode[];
 }
@@ -98,14 +102,18 @@ export function totalOf(nodes: readonly Reading[]): Rates {
   };
 }
 
-/** A node's requests per second in the step that ended `ageMs` ago; `undefined` if its readings do not cover all of the step. */
+/**
+ * A node's requests per second in the step that ended `ageMs` ago; `undefined` if its readings do not cover
+ * all of the step.
+ */
 function stepOf(readings: readonly AgedReading[], ageMs: number): Reading | undefined {
   const startAgeMs = ageMs + HISTORY_STEP_MS;
   const last = readings.findIndex((reading) => reading.ageMs >= startAgeMs);
   if (last < 0) return undefined;
   const rates = { reads: 0, writes: 0, errors: 0, members: 0 };
   let at = last;
-  // Nodes take their readings at different moments. So each interval between two readings contributes by its overlap with the step.
+  // Nodes take their readings at different moments. So each interval between two readings contributes by its
+  // overlap with the step.
   for (; readings[at]!.ageMs > ageMs; at--) {
     const older = readings[at]!;
     const newer = readings[at - 1]!;

@@ -4,8 +4,9 @@ import { formatRange, widthOf } from "../../protocol/shard-range.ts";
 import { bytes } from "./figures.ts";
 
 /**
- * Warns if a node could not receive a snapshot of the largest group that it holds or joins. A replica keeps its old data until the
- * transfer has ended. The size of a group is estimated from the average shard on its leader's node.
+ * Warns if a node could not receive a snapshot of the largest group that it holds or joins. A replica keeps
+ * its old data until the transfer has ended. The size of a group is estimated from the average shard on its
+ * leader's node.
  */
 export function snapshotSpaceWarning(
   { nodes, shards, moves }: ClusterStatus,

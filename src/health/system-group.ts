@@ -8,7 +8,10 @@ export function hasSystemLeader({ nodes }: Pick<ClusterStatus, "nodes">): boolea
   return nodes.some(({ status }) => status?.shards.some(({ shard, role }) => shard < 0 && role === "leader"));
 }
 
-/** The system group has up to five voters, so it can be the weakest group although no replica of a shard is missing. */
+/**
+ * The system group has up to five voters, so it can be the weakest group although no replica of a shard is
+ * missing.
+ */
 export function isSystemGroupAtRisk({
   redundancy,
   moves,

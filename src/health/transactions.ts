@@ -46,7 +46,10 @@ export function* checkTransactions(cluster: ClusterStatus): Iterable<Finding> {
   };
 }
 
-/** Locks wait for the coordinator, which in turn may wait for other groups. So there is one finding, which names the cause. */
+/**
+ * Locks wait for the coordinator, which in turn may wait for other groups. So there is one finding, which
+ * names the cause.
+ */
 function stallsOf(cluster: ClusterStatus): readonly Finding[] {
   const groups = onePerGroup(cluster.shards);
   const own = groups[0]!;
@@ -88,7 +91,10 @@ function lockText(cluster: ClusterStatus, groups: readonly Group[]): string | un
   return `${counted(sum("count"), "lock")} held for ${age} in ${nameOf(locked)}${waiting}`;
 }
 
-/** A follower that is cut off keeps locks that the group has released. So this asks the leader, or else the replica that has applied the most. */
+/**
+ * A follower that is cut off keeps locks that the group has released. So this asks the leader, or else the
+ * replica that has applied the most.
+ */
 function stalledLocksOf(
   { nodes }: ClusterStatus,
   { shard, leader, appliedIndex }: Group,

@@ -1,4 +1,7 @@
-/** Members that lack the secret or the certificate that the others have. Only a cluster without users admits them. */
+/**
+ * Members that lack the secret or the certificate that the others have. Only a cluster without users admits
+ * them.
+ */
 
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { type Finding, finding } from "./finding.ts";
@@ -12,7 +15,8 @@ export function* checkProofs({ nodes }: ClusterStatus): Iterable<Finding> {
   const responding = nodes.flatMap(({ status }) => status ?? []);
   for (const { id, access } of responding) {
     const reports = responding.filter((other) => other.access?.unproven?.includes(id)).length;
-    // A node with a wrong secret reports all others, so a minority of reports does not count against a node that has a secret.
+    // A node with a wrong secret reports all others, so a minority of reports does not count against a node
+    // that has a secret.
     const isUnproven = access?.unproven === undefined ? reports > 0 : 2 * reports >= responding.length;
     if (isUnproven) yield finding("warning", id, UNPROVEN_CAUSE, UNPROVEN_REMEDY);
   }

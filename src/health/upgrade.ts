@@ -5,7 +5,9 @@ import type { ClusterStatus } from "../../protocol/messages.ts";
 /** Nodes of the first release do not send the level, because they know only that one. */
 export const levelOf = ({ featureLevel }: ClusterStatus): number => featureLevel ?? 1;
 
-/** A line if the nodes do not all run the newest version of them, or keep the cluster below a feature level. */
+/**
+ * A line if the nodes do not all run the newest version of them, or keep the cluster below a feature level.
+ */
 export function upgradeText(status: ClusterStatus): readonly string[] {
   const { upgrade } = status;
   const nodes = versionsOf(status);

@@ -3,7 +3,10 @@ import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
-/** Responds to another replica's request for the hashes or keys of a shard. Reading the shard can take many turns. */
+/**
+ * Responds to another replica's request for the hashes or keys of a shard. Reading the shard can take many
+ * turns.
+ */
 export async function respondToAntiEntropy(
   { observe, send, setsOf, store }: LeaderlessContext,
   survey: ShardSurvey,
@@ -21,7 +24,8 @@ export async function respondToAntiEntropy(
     send(from, { kind: "keys", id, keys });
     return;
   }
-  // A replica that lags behind would still take writes from coordinators that know older replicas, after this repair.
+  // A replica that lags behind would still take writes from coordinators that know older replicas, after this
+  // repair.
   if (version !== message.version) {
     send(from, { kind: "refused", id, reason: "membership", version });
     return;
@@ -33,6 +37,7 @@ export async function respondToAntiEntropy(
   const { depth } = tree;
   const nodes = message.level > depth ? [] : message.nodes;
   const hashes = new Uint8Array(tree.hashesOf(message.level, nodes).buffer);
-  // Deletions are forgotten once all replicas have them, so what a full disk or a crash may still take away must not count.
+  // Deletions are forgotten once all replicas have them, so what a full disk or a crash may still take away
+  // must not count.
   if (await store.settled()) send(from, { kind: "hashed", id, forgotten, isAhead, depth, hashes });
 }

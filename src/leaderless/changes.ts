@@ -42,13 +42,19 @@ const DONE: ClientResponse = { kind: "boolean", value: true };
 const NOTHING_DONE: ClientResponse = { kind: "boolean", value: false };
 /** A key with more concurrent values is written without context, again and again. */
 const SIBLINGS_MAX = 100;
-/** The most actors that contexts may add to a key's version vector. The vector must fit into a response. */
+/**
+ * The maximum number of actors that contexts may add to a key's version vector. The vector must fit into a
+ * response.
+ */
 const ACTORS_MAX = 4096;
 /** How many 64-bit sums a node may have in one counter, and how far apart their actors are. */
 const SUMS_MAX = 64;
 const SUM_ACTOR_STEP = 2 ** 32;
 
-/** Applies a write to the record that this replica has. A response without a change means that there is nothing to write. */
+/**
+ * Applies a write to the record that this replica has. A response without a change means that there is
+ * nothing to write.
+ */
 export function changeOf(
   write: KeyWrite,
   conflicts: QuorumSettings["conflicts"],
@@ -104,7 +110,8 @@ function changeRegister(
       const current = expiryOf(before);
       const expiresAt = recordDeadline(write.expiry, write.expiryMs, nowMs);
       const applies = old !== undefined && deadlineAllows(write.condition, current, expiresAt);
-      // The response reveals the record, so the record is replicated even if it is unchanged, as after a read.
+      // The response reveals the record, so the record is replicated even if it is unchanged, as after a
+      // read.
       if (!applies) return change(before, oldValue ?? NOTHING_DONE);
       // A concurrent deadline could replace a past one, but cannot undo a deletion.
       if (hasExpired(expiresAt, nowMs)) return change(register(undefined), oldValue ?? DONE);
@@ -176,8 +183,8 @@ function isRedundant(sibling: Sibling, written: Sibling): boolean {
 }
 
 /**
- * The changes that a write replaces. Without a context, a delete replaces all values and a put none. Redis clients send no `quorum`, and all
- * their writes replace all values.
+ * The changes that a write replaces. Without a context, a delete replaces all values and a put none. Redis
+ * clients send no `quorum`, and all their writes replace all values.
  */
 function contextOf({ kind, quorum }: KeyWrite, before: SiblingsRecord): VersionVector | ErrorResponse {
   if (quorum === undefined) return before.seen;
@@ -213,7 +220,8 @@ function changeCounter(
   const value = totalOf(before) + write.delta;
   if (!isInt64(value))
     return errorResponse("NOT_AN_INTEGER", `the counter would be ${value}, beyond 64 bits`);
-  // This node's sum can overflow while those of other nodes cancel it out. The node then continues in another sum.
+  // This node's sum can overflow while those of other nodes cancel it out. The node then continues in another
+  // sum.
   for (let sum = 0; sum < SUMS_MAX; sum++) {
     const record = increment(before, write.delta, nextActor(actor, sum * SUM_ACTOR_STEP), stamp);
     if (record.parts.every(({ total }) => isInt64(total))) return change(record, { kind: "integer", value });

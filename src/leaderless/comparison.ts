@@ -1,4 +1,7 @@
-/** Finds out what this node and another replica of a shard have different, by their hash trees, and gives both the merged records. */
+/**
+ * Finds out what this node and another replica of a shard have different, by their hash trees, and gives both
+ * the merged records.
+ */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import { childrenOf } from "./core/hash-tree.ts";
@@ -12,7 +15,10 @@ import type { ShardSurvey } from "./shard-survey.ts";
 /** How many nodes of a tree one message asks for, and below how many it asks for keys. */
 const NODES_PER_MESSAGE = 4096;
 const PARENTS_PER_MESSAGE = 1024;
-/** How many records are exchanged at a time, and how large this node's copies may be together. A full connection would drop them. */
+/**
+ * How many records are exchanged at a time, and how large this node's copies may be together. A full
+ * connection would drop them.
+ */
 const RECORDS_AT_A_TIME = 64;
 const BYTES_AT_A_TIME = 8 * 1024 * 1024;
 
@@ -34,7 +40,10 @@ export class Comparison {
     this.#questions = questions;
   }
 
-  /** Tells a replica that the repair begins. Resolves to whether its clock is now ahead of that. Rejects with `NoAnswer`, as `settle` does. */
+  /**
+   * Tells a replica that the repair begins. Resolves to whether its clock is now ahead of that. Rejects with
+   * `NoAnswer`, as `settle` does.
+   */
   async greet(run: RepairRun, node: NodeId): Promise<boolean> {
     return (await this.#hashesOf(run, node, 0, [0])).isAhead;
   }

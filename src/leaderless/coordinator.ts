@@ -39,7 +39,9 @@ export interface CoordinatorDependencies {
 
 type ReplicaResponse = Extract<ReplicaMessage, { readonly kind: "written" | "record" | "page" | "refused" }>;
 
-/** Executes clients' requests on leaderless keyspaces: sends them to the replicas, and collects the responses. */
+/**
+ * Executes clients' requests on leaderless keyspaces: sends them to the replicas, and collects the responses.
+ */
 export class LeaderlessCoordinator {
   readonly #deps: CoordinatorDependencies;
   readonly #context: LeaderlessContext;

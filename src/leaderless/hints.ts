@@ -1,6 +1,8 @@
 /**
- * Hinted handoff (Dynamo §4.6): which replicas may lack which keys, because they could not be reached or did not answer a write. A hint names the key alone, since this node has
- * the record: what it sends is the record as it is then, so a late hint never brings back an old value. Hints are durable, and written with the record.
+ * Hinted handoff (Dynamo §4.6): which replicas may lack which keys, because they could not be reached or did
+ * not answer a write. A hint names the key alone, since this node has the record: what it sends is the record
+ * as it is then, so a late hint never brings back an old value. Hints are durable, and written with the
+ * record.
  *
  * Hints end when they are too old, or too many: then the next repair finds what is missing.
  */

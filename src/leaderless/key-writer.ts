@@ -1,4 +1,7 @@
-/** Executes clients' writes: reads the key from other replicas, gives the change its only timestamp, stores it and replicates it. */
+/**
+ * Executes clients' writes: reads the key from other replicas, gives the change its only timestamp, stores it
+ * and replicates it.
+ */
 import { limitOf, setLimit } from "../../protocol/client/causal-clock.ts";
 import { ERRORS, errorResponse } from "../../protocol/errors.ts";
 import type { ShardId } from "../../protocol/ids.ts";
@@ -29,7 +32,10 @@ interface ClientWrite extends QueuedWrite {
   readonly reply: Reply;
 }
 
-/** How long a write that needs no majority waits for its read. It must get its timestamp within a second (`protocol/client/causal-clock.ts`). */
+/**
+ * How long a write that needs no majority waits for its read. It must get its timestamp within a second
+ * (`protocol/client/causal-clock.ts`).
+ */
 const SHORT_READ_WAIT_MS = 400;
 
 export class KeyWriter {
@@ -145,7 +151,8 @@ export class KeyWriter {
       const latest = before === undefined ? NO_STAMP : latestStampOf(before);
       const stamp = nextStamp(latest, limitOf(request) as Stamp | undefined);
       if (typeof stamp === "string") return STAMP_ERRORS[stamp];
-      // An actor's sum in a counter includes all its increments, so a node that has deleted its data continues as another actor.
+      // An actor's sum in a counter includes all its increments, so a node that has deleted its data
+      // continues as another actor.
       const actor = nextActor(this.#actor, store.deletionsOf(shard));
       const at: ChangeAt = { actor, stamp, nowMs: clock.wallMs() };
       const isBlind = conflicts === "lww" && request.kind === "put";

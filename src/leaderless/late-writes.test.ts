@@ -1,4 +1,7 @@
-/** Attempts of writes that reach a replica late, or whose outcome their client did not wait for (`protocol/client/causal-clock.ts`). */
+/**
+ * Attempts of writes that reach a replica late, or whose outcome their client did not wait for
+ * (`protocol/client/causal-clock.ts`).
+ */
 import { expect, test } from "bun:test";
 import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { nodeId } from "../../protocol/ids.ts";

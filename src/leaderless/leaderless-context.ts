@@ -20,13 +20,16 @@ export interface LeaderlessContext {
   /** Whether messages to the node have a chance now. */
   readonly isReachable: (node: NodeId) => boolean;
   /**
-   * The stamp of a new change of a key, above that of its latest one. `noTime`: the time is not known yet; `tooLate`: it would be above `limit`, so its client may
-   * have given it up and gone on.
+   * The stamp of a new change of a key, above that of its latest one. `noTime`: the time is not known yet;
+   * `tooLate`: it would be above `limit`, so its client may have given it up and gone on.
    */
   readonly nextStamp: (latest: Stamp, limit?: Stamp) => Stamp | "noTime" | "tooLate";
   /** Whether a change with this stamp may leave the node before it is durable here. */
   readonly isReserved: (stamp: Stamp) => boolean;
-  /** Lets later stamps of this node be higher than one from another node. False: that is far in the future, so a clock is wrong. */
+  /**
+   * Lets later stamps of this node be higher than one from another node. False: that is far in the future, so
+   * a clock is wrong.
+   */
   readonly observe: (stamp: Stamp) => boolean;
   /** Sends a message with others of this turn. It may get lost. */
   readonly send: (node: NodeId, message: ReplicaMessage) => void;

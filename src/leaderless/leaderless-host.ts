@@ -1,8 +1,9 @@
 /**
- * The leaderless mode on one node: clients' requests for keyspaces of the mode `quorum`, and the messages of other replicas.
+ * The leaderless mode on one node: clients' requests for keyspaces of the mode `quorum`, and the messages of
+ * other replicas.
  *
- * Any replica of a shard coordinates requests for it; a node without one passes them on. Whatever happens in a turn of the event loop is written as one batch, and
- * leaves in one frame a peer, at its end.
+ * Any replica of a shard coordinates requests for it; a node without one passes them on. Whatever happens in
+ * a turn of the event loop is written as one batch, and leaves in one frame a peer, at its end.
  *
  * | part | what it does |
  * |---|---|
@@ -77,7 +78,10 @@ export interface LeaderlessDependencies {
 
 /** How often hints are delivered, and late answers given up. */
 const TICK_MS = 100;
-/** The first id of a life follows from the time, faster than messages are sent, so that lives do not share ids. */
+/**
+ * The first id of a life follows from the time, faster than messages are sent, so that lives do not share
+ * ids.
+ */
 const IDS_PER_MS = 1000;
 const IDS = 2 ** 30;
 const NO_VERSION = logIndex(0);
@@ -176,7 +180,8 @@ export class LeaderlessHost {
   /** Executes a request on a shard of which this node has a replica. */
   execute(shard: ShardId, request: KeyspaceRequest, sink: ReplySink, requestId: number): void {
     const clock = clockOf(request);
-    // The client has seen changes up to this stamp, perhaps on replicas that this one can't reach: its next write has to be later.
+    // The client has seen changes up to this stamp, perhaps on replicas that this one can't reach: its next
+    // write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Stamp);
     const startedMs = this.#deps.clock.nowMs();
     const reply = (response: ClientResponse) => {
@@ -212,8 +217,8 @@ export class LeaderlessHost {
   }
 
   /**
-   * Deletes what this node has of a shard, before it gets a new replica or after it gave one up. True once that is durable. Until then messages for the
-   * shard are refused.
+   * Deletes what this node has of a shard, before it gets a new replica or after it gave one up. True once
+   * that is durable. Until then messages for the shard are refused.
    */
   prepareShard(shard: ShardId): boolean {
     const state = this.#cleared.get(shard);
@@ -234,8 +239,8 @@ export class LeaderlessHost {
   }
 
   /**
-   * Deletes the data of keyspaces that were dropped: of all before `next` that are not in `live`. `notes`: what to know after a restart, before any leader
-   * tells it.
+   * Deletes the data of keyspaces that were dropped: of all before `next` that are not in `live`. `notes`:
+   * what to know after a restart, before any leader tells it.
    */
   keepKeyspaces(live: ReadonlySet<KeyspaceId>, next: KeyspaceId, notes: Uint8Array): void {
     this.#liveKeyspaces = live;
@@ -305,7 +310,8 @@ export class LeaderlessHost {
       if ("version" in message) this.#send(from, refusal);
       return false;
     }
-    // Records of a keyspace that this node has not heard of yet would be taken for those of a dropped one. The sender asks again.
+    // Records of a keyspace that this node has not heard of yet would be taken for those of a dropped one.
+    // The sender asks again.
     return !("keyspace" in message) || this.#deps.settingsOf(message.keyspace) !== undefined;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Opens the leaderless mode of a node when the cluster has its first leaderless keyspace: a node without one has no second engine. What was there before is opened at the
- * start.
+ * Opens the leaderless mode of a node when the cluster has its first leaderless keyspace: a node without one
+ * has no second engine. What was there before is opened at the start.
  */
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
@@ -23,7 +23,10 @@ export class LeaderlessService {
   #engine: Engine | undefined;
   #opening: Promise<void> | undefined;
   #host: LeaderlessHost | undefined;
-  /** The leaderless keyspaces that this node has heard of, the id of the next keyspace, and all that it knows of them. */
+  /**
+   * The leaderless keyspaces that this node has heard of, the id of the next keyspace, and all that it knows
+   * of them.
+   */
   #known: [live: ReadonlySet<KeyspaceId>, next: KeyspaceId, notes: Uint8Array] | undefined;
 
   constructor(deps: LeaderlessServiceDependencies) {
@@ -49,7 +52,10 @@ export class LeaderlessService {
     this.#opening ??= this.#open().catch((error: Error) => this.#deps.onFatal(error));
   }
 
-  /** The cluster has other leaderless keyspaces than before. The data of dropped ones are deleted, also if this node was down meanwhile. */
+  /**
+   * The cluster has other leaderless keyspaces than before. The data of dropped ones are deleted, also if
+   * this node was down meanwhile.
+   */
   keepKeyspaces(live: ReadonlySet<KeyspaceId>, next: KeyspaceId, notes: Uint8Array): void {
     this.#known = [live, next, notes];
     if (live.size > 0) this.open();
@@ -57,7 +63,8 @@ export class LeaderlessService {
   }
 
   /**
-   * Whether this node can take a new replica of the shard. What it has of an earlier one is deleted first: it may lack deletions that all others have forgotten.
+   * Whether this node can take a new replica of the shard. What it has of an earlier one is deleted first: it
+   * may lack deletions that all others have forgotten.
    */
   prepareShard(shard: ShardId): boolean {
     return this.#opening === undefined || this.#host?.prepareShard(shard) === true;
@@ -68,7 +75,10 @@ export class LeaderlessService {
     return this.#opening === undefined || this.#host?.repair.isSynced(shard, learner) === true;
   }
 
-  /** Whether the members of a shard have merged its leaderless data, so that the former voters are needed no more. */
+  /**
+   * Whether the members of a shard have merged its leaderless data, so that the former voters are needed no
+   * more.
+   */
   hasMerged(shard: ShardId): boolean {
     return this.#opening === undefined || this.#host?.repair.hasMerged(shard) === true;
   }

@@ -1,4 +1,7 @@
-/** Messages to other replicas whose answers are awaited, for work that is not on the way of a client's request. */
+/**
+ * Messages to other replicas whose answers are awaited, for work that is not on the way of a client's
+ * request.
+ */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";

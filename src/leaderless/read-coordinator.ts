@@ -1,9 +1,10 @@
 /**
  * Reads a key from as many replicas as the client asks for, and merges what they have (Dynamo §4.5).
  *
- * All replicas are asked at once; one that has the same record as this node answers with a word. Replicas with an older record get the merged one: read
- * repair. Where a majority or all were asked, the client's answer waits until as many have the merged record: otherwise the next read could ask others and
- * see an older value than this one.
+ * All replicas are asked at once; one that has the same record as this node answers with a word. Replicas
+ * with an older record get the merged one: read repair. Where a majority or all were asked, the client's
+ * answer waits until as many have the merged record: otherwise the next read could ask others and see an
+ * older value than this one.
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
@@ -61,7 +62,10 @@ type WaitingRead = Pick<PendingRead, "place" | "sets" | "level" | "startedMs"> &
   readonly observer: ReadObserver;
 };
 
-/** Each read keeps a copy of this node's record until it has a result. Further reads wait while those copies have this size. */
+/**
+ * Each read keeps a copy of this node's record until it has a result. Further reads wait while those copies
+ * have this size.
+ */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
 export class ReadCoordinator {
@@ -94,8 +98,9 @@ export class ReadCoordinator {
   }
 
   /**
-   * Merges the replicas' records into this node's store, without read repair, because a write follows. With a finite `waitMs`, the read waits
-   * that long for all reachable replicas, even if they are too few for `level`.
+   * Merges the replicas' records into this node's store, without read repair, because a write follows. With a
+   * finite `waitMs`, the read waits that long for all reachable replicas, even if they are too few for
+   * `level`.
    */
   readForWrite(
     place: Place,
@@ -182,8 +187,9 @@ export class ReadCoordinator {
   }
 
   /**
-   * Once read repair has stored a large record here, the other reads of its key begin again with it. The replicas then answer with a word
-   * instead of the record, and each read counts toward `HELD_BYTES_MAX` with its true size.
+   * Once read repair has stored a large record here, the other reads of its key begin again with it. The
+   * replicas then answer with a word instead of the record, and each read counts toward `HELD_BYTES_MAX` with
+   * its true size.
    */
   #restartOthers({ id, place }: PendingRead): void {
     const stored = this.#context.store.durable(place);

@@ -10,7 +10,7 @@ import { encodeVector } from "./core/record-format.ts";
 import { NO_SIBLINGS } from "./core/siblings.ts";
 import type { Stamp } from "./core/version.ts";
 
-/** The most bytes of siblings that fit into one response, beside their context. */
+/** The maximum number of bytes of siblings that fit into one response, beside their context. */
 export const SIBLINGS_BYTES_MAX = CLIENT_FRAME_BYTES_MAX - 64 * 1024;
 
 /** A read of one key. */
@@ -65,8 +65,9 @@ export function liveValueOf(record: LeaderlessRecord | undefined, nowMs: number)
 }
 
 /**
- * The newest value, and the oldest others that fit into a response: a context cannot cover an actor's value without its older ones. The context
- * excludes the omitted values, so a write with it leaves them for the next read.
+ * The newest value, and the oldest others that fit into a response: a context cannot cover an actor's value
+ * without its older ones. The context excludes the omitted values, so a write with it leaves them for the
+ * next read.
  */
 function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse {
   const live = record.values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));

@@ -1,8 +1,10 @@
 /**
- * The read that precedes a write, as in the ABD algorithm (Attiya, Bar-Noy and Dolev 1995). The coordinator merges the other replicas' records
- * into its own, so that the write follows every acknowledged write of its key.
+ * The read that precedes a write, as in the ABD algorithm (Attiya, Bar-Noy and Dolev 1995). The coordinator
+ * merges the other replicas' records into its own, so that the write follows every acknowledged write of its
+ * key.
  *
- * The writes of a key wait in a queue and proceed in the order of their arrival. One read serves all writes that arrived before it was sent.
+ * The writes of a key wait in a queue and proceed in the order of their arrival. One read serves all writes
+ * that arrived before it was sent.
  */
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
@@ -12,7 +14,10 @@ import type { Place } from "./replica-messages.ts";
 
 export interface QueuedWrite {
   readonly place: Place;
-  /** The level that the request names. Each has its own queue, so that a write at `one` never waits for a write at `quorum`. */
+  /**
+   * The level that the request names. Each has its own queue, so that a write at `one` never waits for a
+   * write at `quorum`.
+   */
   readonly requestedLevel: QuorumLevel | undefined;
   /** How many replicas to read first; `undefined`: none. */
   readonly readLevel: QuorumLevel | undefined;
@@ -79,7 +84,10 @@ export class ReadRounds<Write extends QueuedWrite> {
     else this.#reads.readForWrite(place, sets, readLevel!, readWaitMs, { read, failed });
   }
 
-  /** Releases the first `count` writes, and those directly after them that need no read. `proceed` may add writes to the queue. */
+  /**
+   * Releases the first `count` writes, and those directly after them that need no read. `proceed` may add
+   * writes to the queue.
+   */
   #release(queue: Queue<Write>, count: number, hasReadFailed: boolean): void {
     const { name, writes } = queue;
     let released = 0;

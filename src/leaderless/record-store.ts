@@ -1,8 +1,9 @@
 /**
  * The records of this node's replicas, in an engine of their own with its own write-ahead log.
  *
- * All changes of a turn of the event loop are one batch, which grows while the disk still syncs the one before. A change is merged with the newest record, which
- * may not be durable yet and is kept in `#pending` until then. Reads get durable records only: so nothing that a client has seen is lost by a power cut.
+ * All changes of a turn of the event loop are one batch, which grows while the disk still syncs the one
+ * before. A change is merged with the newest record, which may not be durable yet and is kept in `#pending`
+ * until then. Reads get durable records only: so nothing that a client has seen is lost by a power cut.
  */
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
@@ -24,7 +25,10 @@ import {
 import type { Place } from "./replica-messages.ts";
 import { ShardTrees } from "./shard-trees.ts";
 
-/** A write that waits to be durable: a coordinator here (`node` is `undefined`) or on another node wants to know. */
+/**
+ * A write that waits to be durable: a coordinator here (`node` is `undefined`) or on another node wants to
+ * know.
+ */
 export interface Acknowledgement {
   readonly node: NodeId | undefined;
   readonly id: number;
@@ -118,7 +122,10 @@ export class RecordStore {
     this.#keepPending(key, record);
   }
 
-  /** Merges a record, which the store may keep, into the newest one. The result is borrowed until the next call. */
+  /**
+   * Merges a record, which the store may keep, into the newest one. The result is borrowed until the next
+   * call.
+   */
   merge(place: Place, record: Uint8Array): Uint8Array {
     const before = this.newest(place);
     const merged = before === undefined ? record : mergeEncoded(before, record);
@@ -158,7 +165,10 @@ export class RecordStore {
     return this.#refusals;
   }
 
-  /** Writes the changes since the last time, unless the disk is busy with those: the owner calls it again after each `durable` and `refused`. */
+  /**
+   * Writes the changes since the last time, unless the disk is busy with those: the owner calls it again
+   * after each `durable` and `refused`.
+   */
   commit(): void {
     if (!this.#isWriting) this.finish();
   }
@@ -217,7 +227,9 @@ export class RecordStore {
     return records.next() || [...this.#pendingOf(shard)].length > 0;
   }
 
-  /** Deletes everything of a shard. Calls `done` when that is durable, or with `false` if the disk is full. */
+  /**
+   * Deletes everything of a shard. Calls `done` when that is durable, or with `false` if the disk is full.
+   */
   clearShard(shard: ShardId, done: (isDone: boolean) => void): void {
     const deletions = this.deletionsOf(shard) + 1;
     const value = new Uint8Array(4);
@@ -257,7 +269,10 @@ export class RecordStore {
     }
   }
 
-  /** The engine shows a deleted range until the batch is written, so a tree that is built before then is wrong too. */
+  /**
+   * The engine shows a deleted range until the batch is written, so a tree that is built before then is wrong
+   * too.
+   */
   #invalidateTree(shard: ShardId): void {
     this.#trees.drop(shard);
     this.#whenWritten.push(() => this.#trees.drop(shard));

@@ -1,15 +1,18 @@
 /**
- * Anti-entropy: finds and mends what the replicas of a shard have different, without help from clients (Dynamo §4.7).
+ * Anti-entropy: finds and mends what the replicas of a shard have different, without help from clients
+ * (Dynamo §4.7).
  *
- * The node that leads the shard's Raft group repairs it. It first compares all its shards at once (`roots.ts`): most are the same everywhere. For each of the
- * others it compares its hash tree with that of each other replica, level by level. For the leaves that differ it asks for the keys with the hashes of their
- * records, and exchanges the records that differ. What it learned late, the earlier replicas get in a second round. Learners come last, when this node has what the
- * voters have: then they may vote.
+ * The node that leads the shard's Raft group repairs it. It first compares all its shards at once
+ * (`roots.ts`): most are the same everywhere. For each of the others it compares its hash tree with that of
+ * each other replica, level by level. For the leaves that differ it asks for the keys with the hashes of
+ * their records, and exchanges the records that differ. What it learned late, the earlier replicas get in a
+ * second round. Learners come last, when this node has what the voters have: then they may vote.
  *
- * First all of them set their clocks ahead of the start of the repair, so that no later change has a stamp from before it. When the repair has then reached
- * every replica and every learner, each change from before its start is everywhere. Only then may a deletion from before be forgotten, and only once
- * it is older than `graceMs`: otherwise a replica that had missed it would bring the deleted value back. Replicas forget up to the same stamp before they
- * compare, since what only one has forgotten would be a difference.
+ * First all of them set their clocks ahead of the start of the repair, so that no later change has a stamp
+ * from before it. When the repair has then reached every replica and every learner, each change from before
+ * its start is everywhere. Only then may a deletion from before be forgotten, and only once it is older than
+ * `graceMs`: otherwise a replica that had missed it would bring the deleted value back. Replicas forget up to
+ * the same stamp before they compare, since what only one has forgotten would be a difference.
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { Comparison, type RepairRun } from "./comparison.ts";
@@ -32,9 +35,15 @@ export const DEFAULT_REPAIR: RepairSettings = { intervalMs: 30_000, graceMs: 600
 
 /** How many shards are repaired at a time. A replica that does not answer then delays only some. */
 const SHARDS_AT_A_TIME = 4;
-/** How often this node looks for shards to repair. While members change, a repair that has not reached enough of them is repeated after this long. */
+/**
+ * How often this node looks for shards to repair. While members change, a repair that has not reached enough
+ * of them is repeated after this long.
+ */
 const RETRY_MS = 300;
-/** A node that gets shards to lead compares them soon, and all its others with them: but no more often than this many times in an interval. */
+/**
+ * A node that gets shards to lead compares them soon, and all its others with them: but no more often than
+ * this many times in an interval.
+ */
 const COMPARISONS_PER_INTERVAL = 10;
 
 export class Repair {
@@ -76,7 +85,10 @@ export class Repair {
     this.#roots = roots;
   }
 
-  /** Compares the replicas when that is due, and repairs those that differ. `led`: the shards that this node leads. Call it several times a second. */
+  /**
+   * Compares the replicas when that is due, and repairs those that differ. `led`: the shards that this node
+   * leads. Call it several times a second.
+   */
   tick(led: () => Iterable<ShardId>): void {
     const nowMs = this.#context.clock.nowMs();
     if (nowMs < this.#lookedMs + RETRY_MS) return;
@@ -105,14 +117,17 @@ export class Repair {
   }
 
   /**
-   * Whether a majority of the shard's members has merged its data since they are its members. Before that, the old voters must not be dropped: an acknowledged
-   * write may be on them alone.
+   * Whether a majority of the shard's members has merged its data since they are its members. Before that,
+   * the old voters must not be dropped: an acknowledged write may be on them alone.
    */
   hasMerged(shard: ShardId): boolean {
     return this.#merged.get(shard)?.version === this.#context.setsOf(shard)?.version;
   }
 
-  /** Whether a learner has everything that the voters have, and so may vote. A repair under earlier members does not count: the learner may have left since. */
+  /**
+   * Whether a learner has everything that the voters have, and so may vote. A repair under earlier members
+   * does not count: the learner may have left since.
+   */
   isSynced(shard: ShardId, learner: NodeId): boolean {
     return this.hasMerged(shard) && this.#merged.get(shard)?.learners.has(learner) === true;
   }
@@ -164,8 +179,9 @@ export class Repair {
   }
 
   /**
-   * How the last complete repair of a shard stands to the time `sinceMs`: `done` if it began then or later. Otherwise one begins, unless one is under way.
-   * `incomplete`: the last one since then has missed a replica.
+   * How the last complete repair of a shard stands to the time `sinceMs`: `done` if it began then or later.
+   * Otherwise one begins, unless one is under way. `incomplete`: the last one since then has missed a
+   * replica.
    */
   outcomeSince(shard: ShardId, sinceMs: number): "done" | "running" | "incomplete" {
     const since = stampAt(sinceMs);
@@ -176,7 +192,10 @@ export class Repair {
     return hasFailed ? "incomplete" : "running";
   }
 
-  /** Looks for the shards that have to be repaired one by one: their replicas differ, or have something to forget. */
+  /**
+   * Looks for the shards that have to be repaired one by one: their replicas differ, or have something to
+   * forget.
+   */
   async #compare(led: readonly ShardId[]): Promise<void> {
     const nowMs = this.#context.clock.nowMs();
     this.#isComparing = true;
@@ -201,7 +220,10 @@ export class Repair {
       this.#context.log.warn("a repair has failed", { shard, reason: error.message });
   }
 
-  /** Whether a change of members waits for a repair: of all voters, or of a learner that the last one has missed. */
+  /**
+   * Whether a change of members waits for a repair: of all voters, or of a learner that the last one has
+   * missed.
+   */
   #isUrgent(shard: ShardId, nowMs: number): boolean {
     const { isReachable, self, setsOf } = this.#context;
     const sets = setsOf(shard);
@@ -229,7 +251,10 @@ export class Repair {
     return { present, areAhead };
   }
 
-  /** Makes the records of this node and of `nodes` the same. Returns those that took part, and how many records this node has learned. */
+  /**
+   * Makes the records of this node and of `nodes` the same. Returns those that took part, and how many
+   * records this node has learned.
+   */
   async #round(run: RepairRun, nodes: readonly NodeId[]): Promise<Round> {
     const reached: NodeId[] = [];
     let again: NodeId[] = [];

@@ -1,7 +1,8 @@
 /**
  * Packs the messages of a turn of the event loop into one frame for each node, and unpacks received frames.
  *
- * Siblings that replicas accepted during a partition can merge into a record that exceeds the frame limit. Such a frame is sent in parts.
+ * Siblings that replicas accepted during a partition can merge into a record that exceeds the frame limit.
+ * Such a frame is sent in parts.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import type { Features } from "../../protocol/features.ts";
@@ -60,7 +61,10 @@ export class ReplicaFrames {
     this.#incoming.delete(node);
   }
 
-  /** Until the cluster supports parts, an oversized frame is dropped, because its receiver would close the connection. */
+  /**
+   * Until the cluster supports parts, an oversized frame is dropped, because its receiver would close the
+   * connection.
+   */
   #flush(node: NodeId, writer: ByteWriter): void {
     const { features, send } = this.#deps;
     if (writer.length <= BODY_BYTES_MAX) send(node, writer.view());

@@ -1,7 +1,8 @@
 /**
- * What the replicas of leaderless keyspaces send each other, as CBOR arrays: the message's type, the `id` of the request, and the fields in the order of
- * `CODECS`. All messages of a turn of the event loop to one node share a frame, whose body is these arrays one after the other. Messages can get lost, so
- * the sender of a request counts the time.
+ * What the replicas of leaderless keyspaces send each other, as CBOR arrays: the message's type, the `id` of
+ * the request, and the fields in the order of `CODECS`. All messages of a turn of the event loop to one node
+ * share a frame, whose body is these arrays one after the other. Messages can get lost, so the sender of a
+ * request counts the time.
  */
 import { type ByteWriter, CborReader } from "../../protocol/cbor.ts";
 import { decodeKey, decodeKeyspaceId, decodeShard } from "../../protocol/client/request-fields.ts";
@@ -40,7 +41,10 @@ export interface KeyHash {
 interface Fields {
   /** Merge this record into yours. */
   write: Place & { readonly version: LogIndex; readonly record: Uint8Array };
-  /** It is durable. `later`: the stamp of the replica's own record where that is a later write, else 0. Only coordinators of version 0.2.0 use it. */
+  /**
+   * It is durable. `later`: the stamp of the replica's own record where that is a later write, else 0. Only
+   * coordinators of version 0.2.0 use it.
+   */
   written: { readonly later: Stamp };
   /** Send your record, unless it has the hash `known`. */
   read: Place & { readonly version: LogIndex; readonly known: number };
@@ -56,8 +60,9 @@ interface Fields {
   };
   page: { readonly more: boolean; readonly records: readonly KeyRecord[] };
   /**
-   * Send the hashes of these nodes of your hash tree of the shard, after you have forgotten what was deleted up to `forgotten`. `began`: the stamp of the
-   * repair; your clock is to be ahead of it from now on. A replica that knows other replicas of the shard refuses.
+   * Send the hashes of these nodes of your hash tree of the shard, after you have forgotten what was deleted
+   * up to `forgotten`. `began`: the stamp of the repair; your clock is to be ahead of it from now on. A
+   * replica that knows other replicas of the shard refuses.
    */
   hashes: {
     readonly shard: ShardId;
@@ -68,8 +73,9 @@ interface Fields {
     readonly nodes: readonly number[];
   };
   /**
-   * Two words a node. `forgotten`: what the replica has forgotten itself; if that is more, the asking one has to follow first. `isAhead`: its clock is ahead of
-   * `began`; otherwise one of the two clocks is wrong. `depth`: of its tree; it has no nodes below that.
+   * Two words a node. `forgotten`: what the replica has forgotten itself; if that is more, the asking one has
+   * to follow first. `isAhead`: its clock is ahead of `began`; otherwise one of the two clocks is wrong.
+   * `depth`: of its tree; it has no nodes below that.
    */
   hashed: {
     readonly forgotten: Stamp;
@@ -80,14 +86,20 @@ interface Fields {
   /** Send the keys below these nodes of the tree. */
   below: { readonly shard: ShardId; readonly level: number; readonly nodes: readonly number[] };
   keys: { readonly keys: readonly KeyHash[] };
-  /** All replicas of these shards have everything up to here: deletions from before may be forgotten once they are old enough. */
+  /**
+   * All replicas of these shards have everything up to here: deletions from before may be forgotten once they
+   * are old enough.
+   */
   repaired: { readonly through: Stamp; readonly shards: readonly ShardId[] };
   refused: { readonly reason: RefusalReason; readonly version: LogIndex };
   /** Name the shards of which you have something else, or know other replicas. `began`: as in `hashes`. */
   roots: { readonly began: Stamp; readonly roots: readonly ShardRoot[] };
   /** `isAhead`: as in `hashed`. */
   differing: { readonly isAhead: boolean; readonly shards: readonly ShardId[] };
-  /** A piece of the body of a frame that exceeds the frame limit. The pieces share their `id`. Needs the feature `replicaFrameParts`. */
+  /**
+   * A piece of the body of a frame that exceeds the frame limit. The pieces share their `id`. Needs the
+   * feature `replicaFrameParts`.
+   */
   part: { readonly offset: number; readonly more: boolean; readonly bytes: Uint8Array };
 }
 
@@ -347,7 +359,10 @@ export function encodeReplicaMessage(writer: ByteWriter, message: ReplicaMessage
   codec.encode(writer, message);
 }
 
-/** Calls `handle` for each message of a frame's body. Their byte strings may be views of it. Throws `ProtocolError` (BAD_REQUEST). */
+/**
+ * Calls `handle` for each message of a frame's body. Their byte strings may be views of it. Throws
+ * `ProtocolError` (BAD_REQUEST).
+ */
 export function decodeReplicaMessages(body: Uint8Array, handle: (message: ReplicaMessage) => void): void {
   const reader = new CborReader(body);
   while (reader.remaining > 0) {

@@ -1,8 +1,10 @@
 /**
- * Answers the reads of other nodes. A node cannot know the size of a record that it lacks, so it may ask for gigabytes at once. Short answers
- * therefore leave at once, and large records wait until the connection has room.
+ * Answers the reads of other nodes. A node cannot know the size of a record that it lacks, so it may ask for
+ * gigabytes at once. Short answers therefore leave at once, and large records wait until the connection has
+ * room.
  *
- * A read that repeats the id of a waiting one is a resend if it has the same hash. With another hash, it withdraws the waiting read.
+ * A read that repeats the id of a waiting one is a resend if it has the same hash. With another hash, it
+ * withdraws the waiting read.
  */
 import type { NodeId } from "../../protocol/ids.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
@@ -30,8 +32,8 @@ interface Backlog {
   /** Reads that wait for a later turn to be looked up. */
   readonly unread: Queue;
   /**
-   * Reads whose large records wait for the connection, by key. The keys take turns, because a node of version 0.3.0 withdraws no read and
-   * so may ask for one record hundreds of times.
+   * Reads whose large records wait for the connection, by key. The keys take turns, because a node of version
+   * 0.3.0 withdraws no read and so may ask for one record hundreds of times.
    */
   readonly large: Map<string, Queue>;
   /** The number of reads in `large`. */
@@ -39,7 +41,10 @@ interface Backlog {
 }
 
 export const LARGE_RECORD_BYTES = 64 * 1024;
-/** A large record is sent only while fewer bytes are queued. A connection that is full drops all messages, also those of Raft. */
+/**
+ * A large record is sent only while fewer bytes are queued. A connection that is full drops all messages,
+ * also those of Raft.
+ */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
 /** How much is looked up in one turn of the event loop. */
 const TURN_BYTES_MAX = 32 * 1024 * 1024;
@@ -77,7 +82,9 @@ export class ReplicaReads {
     this.#backlogs.delete(node);
   }
 
-  /** Returns `false` if the record is large and has to wait. `isNext`: no other large record is ahead of it. */
+  /**
+   * Returns `false` if the record is large and has to wait. `isNext`: no other large record is ahead of it.
+   */
   #answer(to: NodeId, read: Read, isNext: boolean): boolean {
     const { accepts, context } = this.#deps;
     if (!accepts(to, read)) return true;

@@ -53,8 +53,8 @@ export class LeaderlessReplica {
   }
 
   /**
-   * A coordinator that knows older replicas of the shard than this node could miss some of the new ones. And this node may have no replica any more, or not
-   * yet: then its answer stands for nothing.
+   * A coordinator that knows older replicas of the shard than this node could miss some of the new ones. And
+   * this node may have no replica any more, or not yet: then its answer stands for nothing.
    */
   refusesVersion(
     from: NodeId,

@@ -10,7 +10,10 @@ import type { WriteCoordinator, WriteFailure } from "./write-coordinator.ts";
 
 const RECORD_KINDS = { lww: "register", siblings: "siblings", counter: "counter" } as const;
 
-/** Merges the records of a backup into all replicas of their shard. They keep their timestamps, so a repetition changes nothing. */
+/**
+ * Merges the records of a backup into all replicas of their shard. They keep their timestamps, so a
+ * repetition changes nothing.
+ */
 export function restoreRecords(
   { context, writes }: { readonly context: LeaderlessContext; readonly writes: WriteCoordinator },
   request: RestoreData,

@@ -64,7 +64,8 @@ test("a node does not call a shard equal by a change that its full disk did not 
     { kind: "roots", id: 1, began: 5 as Stamp, roots: question },
     () => false,
   );
-  // While the tree of the second shard is being built, the disk has become full: the first one has another root then.
+  // While the tree of the second shard is being built, the disk has become full: the first one has another
+  // root then.
   built.delete(SHARDS[0]!);
   fillDisk();
   await answered;

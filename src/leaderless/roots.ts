@@ -1,9 +1,11 @@
 /**
- * Finds the shards that differ between replicas, with one question a node for hundreds of shards. Most shards do not change, and the roots of their hash trees show that
- * all replicas have the same. Only the others have to be compared one by one (`comparison.ts`).
+ * Finds the shards that differ between replicas, with one question a node for hundreds of shards. Most shards
+ * do not change, and the roots of their hash trees show that all replicas have the same. Only the others have
+ * to be compared one by one (`comparison.ts`).
  *
- * A shard that is the same everywhere counts as repaired. That is right because all nodes compare with what this one had at a single moment, and set their clocks
- * ahead of the start before they do: a change from before the start is in all of these trees.
+ * A shard that is the same everywhere counts as repaired. That is right because all nodes compare with what
+ * this one had at a single moment, and set their clocks ahead of the start before they do: a change from
+ * before the start is in all of these trees.
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { NO_STAMP, stampAt } from "./core/version.ts";
@@ -26,7 +28,10 @@ export class Roots {
     this.#questions = questions;
   }
 
-  /** Compares `shards` with all their other members, and returns those that have to be compared one by one. What can't be reached is left out. */
+  /**
+   * Compares `shards` with all their other members, and returns those that have to be compared one by one.
+   * What can't be reached is left out.
+   */
   async differing(shards: readonly ShardId[]): Promise<ShardId[]> {
     const differing: ShardId[] = [];
     const silent = new Set<NodeId>();

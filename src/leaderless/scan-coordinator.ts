@@ -1,8 +1,10 @@
 /**
- * Scans a shard: asks as many replicas as the client wants for the next records in order, merges what they send, and leaves out what is deleted. A page of a
- * replica may end early, so a key counts only up to the end of the shortest page: behind it another replica may lack records.
+ * Scans a shard: asks as many replicas as the client wants for the next records in order, merges what they
+ * send, and leaves out what is deleted. A page of a replica may end early, so a key counts only up to the end
+ * of the shortest page: behind it another replica may lack records.
  *
- * A scan of a majority writes back the records on which the replicas differ before it responds, as a read does (`read-coordinator.ts`).
+ * A scan of a majority writes back the records on which the replicas differ before it responds, as a read
+ * does (`read-coordinator.ts`).
  */
 
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
@@ -61,7 +63,10 @@ interface PendingScan {
 }
 
 const NOTHING = new Uint8Array(0);
-/** What follows the first page is read in large ones: the keys of the first were deleted, and many more may be. */
+/**
+ * What follows the first page is read in large ones: the keys of the first were deleted, and many more may
+ * be.
+ */
 const NEXT_PAGE_ENTRIES = 1000;
 
 export class ScanCoordinator {
@@ -251,7 +256,8 @@ export class ScanCoordinator {
       pending.done({ kind: "entries", entries, more: false });
       return;
     }
-    // In another turn: other requests come first, and this node's own pages come at once, so that the calls would nest.
+    // In another turn: other requests come first, and this node's own pages come at once, so that the calls
+    // would nest.
     this.#context.clock.timer(0, () => this.#askAnew({ ...pending, start: next }));
   }
 }
@@ -263,7 +269,10 @@ function pageOf({ entries, scan, start }: PendingScan): Parameters<typeof readPa
   return { shard: scan.shard!, keyspace: scan.keyspace!, start, end: scan.end, limit };
 }
 
-/** The merged records up to the end of the shortest page. `next`: where the next pages begin, if there may be more. */
+/**
+ * The merged records up to the end of the shortest page. `next`: where the next pages begin, if there may be
+ * more.
+ */
 function mergePages(pages: readonly Page[]): {
   readonly records: readonly MergedRecord[];
   readonly next: Uint8Array | undefined;

@@ -1,4 +1,7 @@
-/** What a repair asks a node about its own records of a shard. Works in short slices, since a shard may have millions of records. */
+/**
+ * What a repair asks a node about its own records of a shard. Works in short slices, since a shard may have
+ * millions of records.
+ */
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
@@ -31,7 +34,9 @@ export interface RepairMarks {
   readonly forgotten: Stamp;
 }
 
-/** `saved`: the `through` on disk, which may be behind. After a restart, deletions are then kept for longer. */
+/**
+ * `saved`: the `through` on disk, which may be behind. After a restart, deletions are then kept for longer.
+ */
 interface SavedMarks extends RepairMarks {
   readonly saved: Stamp;
 }

@@ -1,8 +1,10 @@
 /**
- * The hash trees of this node's shards (`core/hash-tree.ts`). A tree is built when a repair first asks for it, by reading the shard in short slices. Changes that
- * happen meanwhile are entered at once: since a tree is an exclusive or, it does not matter that the reading comes later.
+ * The hash trees of this node's shards (`core/hash-tree.ts`). A tree is built when a repair first asks for
+ * it, by reading the shard in short slices. Changes that happen meanwhile are entered at once: since a tree
+ * is an exclusive or, it does not matter that the reading comes later.
  *
- * A tree is as deep as the number of its records needs, so that a thousand small shards take little memory. One that has become too small is built anew.
+ * A tree is as deep as the number of its records needs, so that a thousand small shards take little memory.
+ * One that has become too small is built anew.
  */
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
@@ -38,7 +40,8 @@ export class ShardTrees {
   }
 
   /**
-   * The tree of a shard; `undefined` while it is being built. `pending`: by engine key, what the engine does not show yet; `undefined` for a removed record.
+   * The tree of a shard; `undefined` while it is being built. `pending`: by engine key, what the engine does
+   * not show yet; `undefined` for a removed record.
    */
   get(
     shard: ShardId,
@@ -61,7 +64,10 @@ export class ShardTrees {
     return known?.isComplete === true ? known.tree : undefined;
   }
 
-  /** Takes a record out, and enters the one that replaces it. Does nothing for a shard whose tree was not asked for. */
+  /**
+   * Takes a record out, and enters the one that replaces it. Does nothing for a shard whose tree was not
+   * asked for.
+   */
   replace(
     shard: ShardId,
     engineKey: Uint8Array,

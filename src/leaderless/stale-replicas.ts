@@ -1,9 +1,11 @@
 /**
- * Deletes the records of a replica that may have been removed from its shard and added again without noticing.
+ * Deletes the records of a replica that may have been removed from its shard and added again without
+ * noticing.
  *
- * The members of a shard forget a deletion once all of them have it. A node that was not a member at that time still has the deleted value, and its
- * hints or a repair would bring it back. So each replica stores the index of the last configuration that it served under. A node always returns as a
- * learner. If its Raft log does not prove that it has been a member since that index, it deletes its records before it serves again.
+ * The members of a shard forget a deletion once all of them have it. A node that was not a member at that
+ * time still has the deleted value, and its hints or a repair would bring it back. So each replica stores the
+ * index of the last configuration that it served under. A node always returns as a learner. If its Raft log
+ * does not prove that it has been a member since that index, it deletes its records before it serves again.
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Engine } from "../storage/engine.ts";

@@ -1,6 +1,6 @@
 /**
- * The stamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and the limits of attempts
- * (`protocol/client/causal-clock.ts`).
+ * The stamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and the
+ * limits of attempts (`protocol/client/causal-clock.ts`).
  */
 import {
   clockOf,
@@ -33,8 +33,9 @@ export class Stamps {
   #toldMs: number | undefined;
   #isReserving = false;
   /**
-   * The highest clock in the answers to writes that other nodes have executed for this one. It may be so far ahead that the hybrid clock
-   * does not follow. The next attempts have to, or their limits would always have passed.
+   * The highest clock in the answers to writes that other nodes have executed for this one. It may be so far
+   * ahead that the hybrid clock does not follow. The next attempts have to, or their limits would always have
+   * passed.
    */
   #heard: Stamp = NO_STAMP;
 
@@ -75,8 +76,8 @@ export class Stamps {
   }
 
   /**
-   * Gives a limit to a write that another node is to execute, and returns it. `undefined`: the time can't be relied on, or the client
-   * has set a limit, on which its retries depend.
+   * Gives a limit to a write that another node is to execute, and returns it. `undefined`: the time can't be
+   * relied on, or the client has set a limit, on which its retries depend.
    */
   limit(request: WriteRequest): number | undefined {
     const { clock, isTimeSettled } = this.#deps;

@@ -1,11 +1,13 @@
 /**
- * Brings records to the replicas of their shard, and reports when enough of them have it on disk (Dynamo §4.5).
+ * Brings records to the replicas of their shard, and reports when enough of them have it on disk (Dynamo
+ * §4.5).
  *
- * A record goes to all replicas at once, and none of that is cancelled when enough have answered. A replica that can't be reached, or does not answer in
- * time, gets a hint: this node sends it the record later. So the number of answers that a client asks for decides when it hears of its write,
- * not where the write goes.
+ * A record goes to all replicas at once, and none of that is cancelled when enough have answered. A replica
+ * that can't be reached, or does not answer in time, gets a hint: this node sends it the record later. So the
+ * number of answers that a client asks for decides when it hears of its write, not where the write goes.
  *
- * A replica that knows newer replicas of the shard refuses. The record is then sent again once this node knows them too.
+ * A replica that knows newer replicas of the shard refuses. The record is then sent again once this node
+ * knows them too.
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
@@ -22,8 +24,8 @@ export type WriteFailure = "unreachable" | "slow" | "readOnly";
 export interface WriteGoal {
   readonly level: QuorumLevel;
   /**
-   * Whether the record must be durable here before it is sent. In siblings and counters, a node's change stands for all its earlier ones, so no
-   * replica may have a change that this node could lose in a crash.
+   * Whether the record must be durable here before it is sent. In siblings and counters, a node's change
+   * stands for all its earlier ones, so no replica may have a change that this node could lose in a crash.
    */
   readonly syncsFirst: boolean;
   /** Whether a durable hint counts as the answer of a replica that does not answer: a sloppy quorum. */
@@ -42,7 +44,9 @@ interface PendingWrite {
   sets: ReplicaSets;
   readonly goal: WriteGoal;
   readonly startedMs: number;
-  /** When it was last sent to the replicas that have not answered, and how long to wait before the next time. */
+  /**
+   * When it was last sent to the replicas that have not answered, and how long to wait before the next time.
+   */
   sentMs: number;
   patienceMs: number;
   readonly record: Uint8Array;
@@ -62,15 +66,19 @@ interface PendingWrite {
   observer: WriteObserver | undefined;
 }
 
-/** A message that has no answer after this long is sent again, then after twice as long, and so on up to the longest time. */
+/**
+ * A message that has no answer after this long is sent again, then after twice as long, and so on up to the
+ * longest time.
+ */
 export const FIRST_PATIENCE_MS = 200;
 const PATIENCE_MS_MAX = 1_000;
 /** A busy replica receives and stores at least this much of a record in a millisecond. */
 const BYTES_PER_MS = 4 * 1024;
 
 /**
- * How long a request waits for this node to learn the shard's new replicas, usually a few milliseconds. A node that gave up its replica while it was away may
- * need seconds for that: the client should go on to another node.
+ * How long a request waits for this node to learn the shard's new replicas, usually a few milliseconds. A
+ * node that gave up its replica while it was away may need seconds for that: the client should go on to
+ * another node.
  */
 export const OUTDATED_MS_MAX = 500;
 
@@ -94,7 +102,10 @@ export class WriteCoordinator {
     this.#takeId = takeId;
   }
 
-  /** Read repair: stores a record that was merged from the replicas' responses, and replicates it. `current`: the bits of the replicas that have it. */
+  /**
+   * Read repair: stores a record that was merged from the replicas' responses, and replicates it. `current`:
+   * the bits of the replicas that have it.
+   */
   writeBack(
     place: Place,
     merged: Uint8Array,
@@ -109,7 +120,10 @@ export class WriteCoordinator {
     this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer, current);
   }
 
-  /** Replicates a record that the caller has put into the store. `answered`: the bits of the replicas that need not get it. */
+  /**
+   * Replicates a record that the caller has put into the store. `answered`: the bits of the replicas that
+   * need not get it.
+   */
   replicate(
     place: Place,
     record: Uint8Array,

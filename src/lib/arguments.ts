@@ -1,7 +1,10 @@
 /** Parsers for the arguments of public functions, which JavaScript programs call without a type checker. */
 import { warnOnce } from "./warn-once.ts";
 
-/** Returns the argument in its declared type, or throws `ArgumentError`. `name` and `method` appear in messages. */
+/**
+ * Returns the argument in its declared type, or throws `ArgumentError`. `name` and `method` appear in
+ * messages.
+ */
 export type Parser<T = unknown> = (value: unknown, name: string, method: string) => T;
 
 /** A parser for each property of `Options`. */
@@ -74,7 +77,10 @@ export function optional<T>(parse: Parser<T>): Parser<T | undefined> {
   return (value, name, method) => (value === undefined ? undefined : parse(value, name, method));
 }
 
-/** Reads `null` as "not given". Not for an argument whose absence widens an operation, such as a prefix or a shard. */
+/**
+ * Reads `null` as "not given". Not for an argument whose absence widens an operation, such as a prefix or a
+ * shard.
+ */
 export function nullable<T>(parse: Parser<T>): Parser<T | undefined> {
   return (value, name, method) => (value === null ? undefined : parse(value, name, method));
 }
@@ -100,8 +106,9 @@ export const record: Parser<Readonly<Record<string, unknown>>> = (value, name) =
 };
 
 /**
- * An object of options, as a copy with the known ones. An unknown option causes a warning instead of an error, so that programs
- * which pass a larger object keep running. `null` and `false` mean no options, as in `isStale && { consistency: "stale" }`.
+ * An object of options, as a copy with the known ones. An unknown option causes a warning instead of an
+ * error, so that programs which pass a larger object keep running. `null` and `false` mean no options, as in
+ * `isStale && { consistency: "stale" }`.
  */
 export function optionsOf<Options>(
   parsers: OptionParsers<Options>,
@@ -125,7 +132,10 @@ export function optionsOf<Options>(
   };
 }
 
-/** As `optionsOf`, but an unknown option is an error. For options whose absence would go unnoticed and cause harm. */
+/**
+ * As `optionsOf`, but an unknown option is an error. For options whose absence would go unnoticed and cause
+ * harm.
+ */
 export function onlyOptionsOf<Options>(
   parsers: OptionParsers<Options>,
   synonyms: Synonyms = {},
@@ -146,7 +156,10 @@ export function onlyOptionsOf<Options>(
   };
 }
 
-/** For methods that can be callbacks, as in `keys.map(store.get, store)`: an index or a falsy value means no options. */
+/**
+ * For methods that can be callbacks, as in `keys.map(store.get, store)`: an index or a falsy value means no
+ * options.
+ */
 export function ignoringIndex<T>(parse: Parser<T>): Parser<T | undefined> {
   return (value, name, method) =>
     !value || typeof value === "number" ? undefined : parse(value, name, method);

@@ -11,7 +11,10 @@ export function fromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Each byte as a character: a key of a `Map`. A `Buffer` over the same memory would take several times as long. Bun only. */
+/**
+ * Each byte as a character: a key of a `Map`. A `Buffer` over the same memory would take several times as
+ * long. Bun only.
+ */
 export function nameOfBytes(bytes: Uint8Array): string {
   return Buffer.prototype.toString.call(bytes, "latin1");
 }

@@ -1,8 +1,8 @@
 const copy = Buffer.prototype.copy;
 
 /**
- * Copies `source[start, end)` to `target` at `at`, which must have room. Short pieces are copied byte by byte. Longer
- * ones use `Buffer.copy`, because making a view would cost more than the copy.
+ * Copies `source[start, end)` to `target` at `at`, which must have room. Short pieces are copied byte by
+ * byte. Longer ones use `Buffer.copy`, because making a view would cost more than the copy.
  */
 export function copyBytes(
   target: Uint8Array,

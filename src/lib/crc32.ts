@@ -1,12 +1,15 @@
 import * as zlib from "node:zlib";
 
 const POLYNOMIAL = 0xedb88320;
-/** Up to this many bytes, the tables are faster than a view of the bytes and a call of zlib: 24 instead of 131 ns for 8 bytes. */
+/**
+ * Up to this many bytes, the tables are faster than a view of the bytes and a call of zlib: 24 instead of 131
+ * ns for 8 bytes.
+ */
 const SHORT_BYTES = 128;
 
 /**
- * Eight tables of 256 numbers, for "slicing-by-8" (Kounavis and Berry 2008). Table k has the checksum of each byte with k zeros
- * behind it.
+ * Eight tables of 256 numbers, for "slicing-by-8" (Kounavis and Berry 2008). Table k has the checksum of each
+ * byte with k zeros behind it.
  */
 const TABLES = new Int32Array(8 * 256);
 for (let at = 0; at < TABLES.length; at++) {

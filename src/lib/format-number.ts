@@ -1,4 +1,6 @@
-/** A number as Redis 7.2 prints it: with the fewest digits that identify it, and integers up to 2^62 in full. */
+/**
+ * A number as Redis 7.2 prints it: with the fewest digits that identify it, and integers up to 2^62 in full.
+ */
 export function formatDouble(value: number): string {
   if (Number.isSafeInteger(value) || !Number.isFinite(value)) return formatNumber(value);
   if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));

@@ -1,4 +1,7 @@
-/** Redis' glob patterns over bytes: `*`, `?`, `[abc]`, `[^abc]`, `[a-c]`, and a backslash that escapes the next byte. */
+/**
+ * Redis' glob patterns over bytes: `*`, `?`, `[abc]`, `[^abc]`, `[a-c]`, and a backslash that escapes the
+ * next byte.
+ */
 
 const STAR = 0x2a;
 const QUESTION = 0x3f;
@@ -29,8 +32,9 @@ function isSpecial(byte: number): boolean {
 }
 
 /**
- * Whether `pattern` matches all of `text`. After a mismatch only the last star is tried again, one byte further on, so the number
- * of steps is at most the product of the two lengths. `work` is told of the steps, and may end a long match with an exception.
+ * Whether `pattern` matches all of `text`. After a mismatch only the last star is tried again, one byte
+ * further on, so the number of steps is at most the product of the two lengths. `work` is told of the steps,
+ * and may end a long match with an exception.
  */
 export function globMatches(
   pattern: Uint8Array,
@@ -83,7 +87,10 @@ export function globPrefix(pattern: Uint8Array): Uint8Array {
   return prefix.slice(0, length);
 }
 
-/** Matches `byte` with the element of the pattern at `p`, which is not a star. Returns the index of the next element, or 0. */
+/**
+ * Matches `byte` with the element of the pattern at `p`, which is not a star. Returns the index of the next
+ * element, or 0.
+ */
 function matchOne(pattern: Uint8Array, p: number, byte: number): number {
   const element = pattern[p]!;
   if (element === QUESTION) return p + 1;
@@ -92,7 +99,10 @@ function matchOne(pattern: Uint8Array, p: number, byte: number): number {
   return element === byte ? p + 1 : 0;
 }
 
-/** Matches `byte` with a class. `start` is behind its bracket. As in Redis, a class without end ends with the pattern. */
+/**
+ * Matches `byte` with a class. `start` is behind its bracket. As in Redis, a class without end ends with the
+ * pattern.
+ */
 function matchClass(pattern: Uint8Array, start: number, byte: number): number {
   let p = start;
   const negated = pattern[p] === CARET;

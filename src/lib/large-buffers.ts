@@ -1,9 +1,10 @@
 /**
- * Buffers that are large and needed for a moment only, such as the output of a connection while a large value is sent.
+ * Buffers that are large and needed for a moment only, such as the output of a connection while a large value
+ * is sent.
  *
- * The operating system takes large blocks back as soon as they are freed, and provides new ones page by page. For values of a
- * megabyte that costs several times as much as copying the bytes. So a few buffers stay with the process. They are kept here and
- * not by their users, so that idle connections hold none.
+ * The operating system takes large blocks back as soon as they are freed, and provides new ones page by page.
+ * For values of a megabyte that costs several times as much as copying the bytes. So a few buffers stay with
+ * the process. They are kept here and not by their users, so that idle connections hold none.
  */
 
 /** The smallest buffer that is kept. Smaller ones are cheap to allocate. */

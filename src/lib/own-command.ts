@@ -11,8 +11,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
 };
 
 /**
- * A command of this program as the user can type it: `flotilla node --id n1`, or in a clone `bun run node --id n1`.
- * `src/bin/flotilla.ts` sets FLOTILLA_COMMAND, also for the processes that it starts.
+ * A command of this program as the user can type it: `flotilla node --id n1`, or in a clone `bun run node
+ * --id n1`. `src/bin/flotilla.ts` sets FLOTILLA_COMMAND, also for the processes that it starts.
  */
 export function ownCommand(command: string, args: readonly string[], env: Environment): string {
   const quoted = args.map(shellQuoted);
@@ -26,7 +26,10 @@ export function ownCommand(command: string, args: readonly string[], env: Enviro
   return [run, ...separator, ...words].join(" ");
 }
 
-/** The text to which help appends arguments; an empty `command` stands for the commands on a cluster. Without `--`, npm would take the flags. */
+/**
+ * The text to which help appends arguments; an empty `command` stands for the commands on a cluster. Without
+ * `--`, npm would take the flags.
+ */
 export function commandPrefix(command: string, env: Environment): string {
   return ownCommand(command, ["--help"], env).replace(/ --help$/, "");
 }

@@ -1,4 +1,7 @@
-/** The words that mark a secret in a command. The node's diagnostics, its audit log and the history of the prompt share them. */
+/**
+ * The words that mark a secret in a command. The node's diagnostics, its audit log and the history of the
+ * prompt share them.
+ */
 import { withoutUrlPassword } from "./url-password.ts";
 
 /** The source of a regular expression. */

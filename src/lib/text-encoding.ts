@@ -1,6 +1,6 @@
 /**
- * Decodes a text file: drops byte order marks (concatenated files have several), and converts CRLF and CR to `\n`. Invalid bytes become U+FFFD,
- * so that a Latin-1 comment does not make a file unusable.
+ * Decodes a text file: drops byte order marks (concatenated files have several), and converts CRLF and CR to
+ * `\n`. Invalid bytes become U+FFFD, so that a Latin-1 comment does not make a file unusable.
  */
 export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes))
@@ -10,8 +10,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * The encoding of a text file that begins with `start`: UTF-8, or UTF-16 as some editors and shells of Windows write it, with or without a byte
- * order mark. The decoder leaves the mark out.
+ * The encoding of a text file that begins with `start`: UTF-8, or UTF-16 as some editors and shells of
+ * Windows write it, with or without a byte order mark. The decoder leaves the mark out.
  */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   // In UTF-16, one of the two bytes of a Latin letter is zero.

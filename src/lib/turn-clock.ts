@@ -5,8 +5,9 @@ interface Clock {
 }
 
 /**
- * The monotonic clock for many events in one turn of the event loop, such as the requests of a pipeline. A look at the
- * clock takes 40 nanoseconds, so all of them share one. The time may be as old as the turn: not for leases.
+ * The monotonic clock for many events in one turn of the event loop, such as the requests of a pipeline. A
+ * look at the clock takes 40 nanoseconds, so all of them share one. The time may be as old as the turn: not
+ * for leases.
  */
 export class TurnClock {
   readonly #clock: Clock;

@@ -2,7 +2,8 @@
 const URL_START = new RegExp(
   [
     /(?<!\b(?:s3|https?)):\/\//,
-    // Below a web host or bucket, `@` is a part of the path. A colon may start a password, unless a port and a plain path follow it.
+    // Below a web host or bucket, `@` is a part of the path. A colon may start a password, unless a port and
+    // a plain path follow it.
     /:\/\/[^/]*(?:@|:(?!\d{1,5}\/[^@\s]{0,200}(?:\s|$)))/,
     // A slash or the colon is missing.
     /(?<=(?<![\w/])(?:redis|valkey)s?)(?::\/|\/\/)/,
@@ -17,8 +18,8 @@ const CREDENTIALS_END = /@(?!\]|user_(?:script|function)\b)/g;
 const QUERY_PASSWORD = /(\?(?:[^\s?]*?&)??password=)\S+?(?="[,\]}]|(?:"[^\s\w"]{0,3})?(?:\s|$))/gi;
 
 /**
- * Hides the credentials of a URL in a message. A password that is not percent-encoded may contain any character, so all text up to the
- * last `@` is hidden.
+ * Hides the credentials of a URL in a message. A password that is not percent-encoded may contain any
+ * character, so all text up to the last `@` is hidden.
  */
 export function withoutUrlPassword(message: string): string {
   const text = message.replace(QUERY_PASSWORD, "$1(redacted)");

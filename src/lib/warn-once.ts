@@ -1,7 +1,9 @@
 /** Bounds memory and output when a program passes its data in place of options. */
 const WARNINGS_MAX = 1000;
 
-/** Warnings belong to the process: a program that opens a client for each request must not see them repeated. */
+/**
+ * Warnings belong to the process: a program that opens a client for each request must not see them repeated.
+ */
 const reported = new Set<string>();
 
 /** Emits a process warning the first time that `problem` occurs. */

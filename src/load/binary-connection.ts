@@ -19,8 +19,8 @@ export interface BinaryConnectionOwner {
 }
 
 /**
- * A connection to one node, which reconnects when it breaks. Requests of one turn of the event loop are sent together,
- * and answers that arrive together share one reading of the clock.
+ * A connection to one node, which reconnects when it breaks. Requests of one turn of the event loop are sent
+ * together, and answers that arrive together share one reading of the clock.
  */
 export class BinaryConnection implements ConnectionHandler {
   readonly #transport: Transport;
@@ -62,8 +62,8 @@ export class BinaryConnection implements ConnectionHandler {
   }
 
   /**
-   * Encodes a request, which is borrowed during the call, and sends it at the end of this turn. The connection must be
-   * open.
+   * Encodes a request, which is borrowed during the call, and sends it at the end of this turn. The
+   * connection must be open.
    */
   send(request: ClientRequest, requestId: number): void {
     encodeRequest(this.#writer, request, requestId);

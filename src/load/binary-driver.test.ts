@@ -21,8 +21,8 @@ afterEach(() => {
 const DONE: ClientResponse = { kind: "boolean", value: true };
 
 /**
- * Starts `count` nodes of one cluster. Node `leaders[s]` leads shard s. All of them answer puts with success by
- * default.
+ * Starts `count` nodes of one cluster. Node `leaders[s]` leads shard s. All of them answer puts with success
+ * by default.
  */
 async function startCluster(count: number, leaders: readonly (number | null)[]): Promise<FakeNode[]> {
   const nodes: FakeNode[] = [];

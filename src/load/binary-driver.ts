@@ -38,8 +38,8 @@ type Outgoing<Request> = { -readonly [Field in keyof Request]: Request[Field] };
 /** A request without a reachable leader is retried after this time. */
 const PARK_MS = 20;
 /**
- * How often in a row a request follows hints at once. Afterwards it pauses, so that nodes that redirect to each other
- * can agree.
+ * How often in a row a request follows hints at once. Afterwards it pauses, so that nodes that redirect to
+ * each other can agree.
  */
 const REDIRECTS_AT_ONCE_MAX = 3;
 /** How long `open` waits for nodes that neither accept nor refuse. */
@@ -49,9 +49,10 @@ const OPEN_MS_MAX = 2000;
 const CLIENT_MASK = 0xffff;
 
 /**
- * Sends requests in the binary protocol, with many clients on few connections. Writes and linearizable reads go to the
- * leader of the key's shard, stale reads and scans to all nodes in turn. Like the client library, the driver
- * follows redirects and retries temporary errors until the request times out. Its puts are idempotent and need no session.
+ * Sends requests in the binary protocol, with many clients on few connections. Writes and linearizable reads
+ * go to the leader of the key's shard, stale reads and scans to all nodes in turn. Like the client library,
+ * the driver follows redirects and retries temporary errors until the request times out. Its puts are
+ * idempotent and need no session.
  */
 export class BinaryDriver implements Driver, BinaryConnectionOwner {
   redirects = 0;
@@ -294,8 +295,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   }
 
   /**
-   * The connection to the leader. For requests that any node can serve, or without a known leader, the next open
-   * connection.
+   * The connection to the leader. For requests that any node can serve, or without a known leader, the next
+   * open connection.
    */
   #choose(client: number): BinaryConnection | undefined {
     const kind = this.#kind[client];

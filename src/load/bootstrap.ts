@@ -6,8 +6,8 @@ import { type DriverDependencies, REQUEST_TIMEOUT_MS } from "./driver.ts";
 type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { readonly kind: Kind }>;
 
 /**
- * Asks the nodes at `addresses` one after the other for an answer of this kind. If all fail, rejects with an error that
- * has the answer of each.
+ * Asks the nodes at `addresses` one after the other for an answer of this kind. If all fail, rejects with an
+ * error that has the answer of each.
  */
 export async function askAny<Kind extends ClientResponse["kind"]>(
   deps: DriverDependencies,

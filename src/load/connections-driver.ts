@@ -39,7 +39,8 @@ export class ConnectionsDriver implements Driver {
   }
 
   async open(listener: DriverListener): Promise<void> {
-    // One at a time: a node limits concurrent logins, and a wrong password should count as one failed attempt.
+    // One at a time: a node limits concurrent logins, and a wrong password should count as one failed
+    // attempt.
     for (const connection of this.#connections) await this.#inTime(connection.open(listener));
     this.#watch();
   }

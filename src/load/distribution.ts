@@ -1,7 +1,8 @@
 /**
- * Chooses the key of the next operation. In real traffic a few keys get most requests. The distributions are those of
- * the Yahoo! Cloud Serving Benchmark (Cooper et al., SoCC 2010, §4): uniform; zipfian, with the hot keys spread over
- * the key space so that they fall into different shards and blocks; and latest, in which the newest keys are hot.
+ * Chooses the key of the next operation. In real traffic a few keys get most requests. The distributions are
+ * those of the Yahoo! Cloud Serving Benchmark (Cooper et al., SoCC 2010, §4): uniform; zipfian, with the hot
+ * keys spread over the key space so that they fall into different shards and blocks; and latest, in which the
+ * newest keys are hot.
  */
 import { assert } from "../lib/assert.ts";
 import type { Random } from "../lib/prng.ts";
@@ -20,8 +21,8 @@ export interface KeyCount {
 }
 
 /**
- * Creates the chooser for a distribution. `zipfian` uses the keys that exist now. The others also use keys that are
- * added.
+ * Creates the chooser for a distribution. `zipfian` uses the keys that exist now. The others also use keys
+ * that are added.
  */
 export function createChooser(distribution: Distribution, keys: KeyCount, random: Random): KeyChooser {
   assert(keys.count >= 1, `a key can't be chosen among ${keys.count}`);
@@ -39,9 +40,10 @@ export function createChooser(distribution: Distribution, keys: KeyCount, random
 const THETA = 0.99;
 
 /**
- * Draws ranks by Zipf's law: rank `r` (from 0) has a probability proportional to `1 / (r + 1)^0.99`. The method is from
- * Gray et al., "Quickly generating billion-record synthetic databases" (SIGMOD 1994): one sum over all ranks, then
- * constant time per draw. It is exact for the first two ranks and a close approximation for the others.
+ * Draws ranks by Zipf's law: rank `r` (from 0) has a probability proportional to `1 / (r + 1)^0.99`. The
+ * method is from Gray et al., "Quickly generating billion-record synthetic databases" (SIGMOD 1994): one sum
+ * over all ranks, then constant time per draw. It is exact for the first two ranks and a close approximation
+ * for the others.
  */
 export class Zipfian {
   readonly #random: Random;
@@ -76,9 +78,9 @@ export class Zipfian {
 const ZETA_OF_TWO = 1 + 2 ** -THETA;
 
 /**
- * Maps a rank to the key `(rank · step + offset) mod count`, with a step near the golden section that is coprime to the
- * count. So each rank has its own key, which a hash could not guarantee, and adjacent ranks are far apart, without a
- * table.
+ * Maps a rank to the key `(rank · step + offset) mod count`, with a step near the golden section that is
+ * coprime to the count. So each rank has its own key, which a hash could not guarantee, and adjacent ranks
+ * are far apart, without a table.
  */
 function scrambled(ranks: Zipfian, count: number): KeyChooser {
   let step = Math.max(1, Math.floor(count * 0.618_033_988_749_895));

@@ -7,15 +7,15 @@ import type { Address } from "../lib/address.ts";
 export type RequestKind = "get" | "staleGet" | "put" | "scan";
 
 /**
- * Sends requests of numbered clients, each of which has at most one in flight. The state of a request is in arrays
- * indexed by the client's number, so no object is created for it.
+ * Sends requests of numbered clients, each of which has at most one in flight. The state of a request is in
+ * arrays indexed by the client's number, so no object is created for it.
  */
 export interface Driver extends ResendCounts {
   /** Connects. Rejects with an error that lists what could not be reached. */
   open(listener: DriverListener): Promise<void>;
   /**
-   * Sends a request of `client`, at the latest at the end of this turn of the event loop. The listener gets exactly one
-   * answer in a later turn. A request without an answer times out.
+   * Sends a request of `client`, at the latest at the end of this turn of the event loop. The listener gets
+   * exactly one answer in a later turn. A request without an answer times out.
    */
   submit(client: number, kind: RequestKind, key: number, scanLimit: number, nowMs: number): void;
   /** Closes all connections. Requests in flight get no answer. */

@@ -1,6 +1,6 @@
 /**
- * The length of a key in bytes, without its prefix: three letters and thirteen digits, so that the byte order is the order of the
- * numbers.
+ * The length of a key in bytes, without its prefix: three letters and thirteen digits, so that the byte order
+ * is the order of the numbers.
  */
 export const KEY_BYTES = 16;
 
@@ -24,8 +24,8 @@ export function writeKey(target: Uint8Array, offset: number, key: number): void 
 }
 
 /**
- * Creates up to 256 random values of `bytes` bytes, at most 4 MiB in all. They are random, so that compression gains
- * nothing, and differ, so that a store sees changes.
+ * Creates up to 256 random values of `bytes` bytes, at most 4 MiB in all. They are random, so that
+ * compression gains nothing, and differ, so that a store sees changes.
  */
 export function makeValues(bytes: number, below: (bound: number) => number): Uint8Array[] {
   const count = Math.max(1, Math.min(256, Math.floor((4 * 1024 * 1024) / Math.max(1, bytes))));

@@ -1,8 +1,9 @@
 /**
  * The load generator: sends a workload to a cluster and measures throughput and latency.
  *
- * The generator often shares a machine with the servers, so it bypasses the client library and spends only a few microseconds
- * of CPU time per operation. `runner.ts` schedules the clients, and each driver implements one protocol.
+ * The generator often shares a machine with the servers, so it bypasses the client library and spends only a
+ * few microseconds of CPU time per operation. `runner.ts` schedules the clients, and each driver implements
+ * one protocol.
  */
 import type { Clock, Timer } from "../env/env.ts";
 import { seededRandom } from "../lib/prng.ts";

@@ -34,7 +34,8 @@ const KEYS_MAX = 50_000_000;
 const VALUE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has exit code 0.
+ * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has
+ * exit code 0.
  */
 export function parseOptions(args: readonly string[], program: LoadProgram = BENCH): LoadOptions {
   const command = benchCommand(program);

@@ -1,4 +1,7 @@
-/** Shows the progress in one line. On a terminal it is rewritten in place, elsewhere each update is a new line. */
+/**
+ * Shows the progress in one line. On a terminal it is rewritten in place, elsewhere each update is a new
+ * line.
+ */
 export interface Progress {
   show(line: string): void;
   /** Keeps the last line. Later output starts on a new line. */

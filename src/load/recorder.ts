@@ -35,8 +35,8 @@ const NS_PER_MS = 1e6;
 const LATENCY_NS_MAX = 3600 * 1e9;
 
 /**
- * Counts and times operations from `begin` on. A latency costs one histogram record (three significant figures). Each
- * call of `look` adds the current interval's histogram to the total.
+ * Counts and times operations from `begin` on. A latency costs one histogram record (three significant
+ * figures). Each call of `look` adds the current interval's histogram to the total.
  */
 export class Recorder {
   readonly #total = newHistogram();
@@ -58,8 +58,8 @@ export class Recorder {
   }
 
   /**
-   * Ends the measurement. Operations that started before and are answered later still count with their latency, because
-   * they may be the slowest ones, but not in the rate.
+   * Ends the measurement. Operations that started before and are answered later still count with their
+   * latency, because they may be the slowest ones, but not in the rate.
    */
   end(nowMs: number): void {
     this.#endMs = nowMs;

@@ -17,7 +17,10 @@ import {
 import { KEY_BYTES, writeKey } from "./keys.ts";
 import { RespParser, type RespReplies } from "./resp-parser.ts";
 
-/** Sends GET and SET over RESP. Replies arrive in the order of the requests, so each connection has a queue of client numbers. */
+/**
+ * Sends GET and SET over RESP. Replies arrive in the order of the requests, so each connection has a queue of
+ * client numbers.
+ */
 export class RespDriver extends ConnectionsDriver {
   constructor(deps: ConnectionsDriverDependencies) {
     const { keyPrefix = new Uint8Array(), login, values } = deps;
@@ -72,7 +75,9 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
   #reason: { error: string; message: string } | undefined;
   #firstOpen: PromiseWithResolvers<void> | undefined;
   #stopped = false;
-  /** The waiting clients, oldest first, in a ring as large as the number of clients, and their start times. */
+  /**
+   * The waiting clients, oldest first, in a ring as large as the number of clients, and their start times.
+   */
   readonly #waiting: Int32Array;
   readonly #sinceMs: Float64Array;
   #head = 0;
@@ -114,8 +119,8 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
   }
 
   /**
-   * Closes the connection if its oldest request has waited longer than `limitMs`. Replies have no ids, so a late one
-   * could not be recognized.
+   * Closes the connection if its oldest request has waited longer than `limitMs`. Replies have no ids, so a
+   * late one could not be recognized.
    */
   failOlderThan(limitMs: number): void {
     if (this.#count === 0 || this.#sinceMs[this.#head]! > limitMs) return;

@@ -12,8 +12,8 @@ const LF = 0x0a;
 const MINUS = 0x2d;
 
 /**
- * Parses replies to GET and SET: `+OK`, `-ERR ...`, `:1`, `$3` with its bytes, and nulls. It skips the bytes of values.
- * Throws for anything else.
+ * Parses replies to GET and SET: `+OK`, `-ERR ...`, `:1`, `$3` with its bytes, and nulls. It skips the bytes
+ * of values. Throws for anything else.
  */
 export class RespParser {
   /** The remaining bytes of a bulk string and its line end. */

@@ -1,20 +1,23 @@
 /**
  * Runs the clients: each starts an operation, waits for its answer, and starts the next.
  *
- * Closed loop: a client starts its next operation after the last answer, so the load adapts to the server. If the
- * server stalls for a second, each client shows a single slow answer.
+ * Closed loop: a client starts its next operation after the last answer, so the load adapts to the server. If
+ * the server stalls for a second, each client shows a single slow answer.
  *
- * Open loop: operations are due at a fixed rate, whatever the server does. If all clients are busy, an operation waits,
- * and its latency counts from its due time. So a stall shows in all operations that it delayed. To ignore them is
- * called "coordinated omission". Timers fire about once a millisecond: operations that become due between two ticks
- * start together at the second tick, and count from there.
+ * Open loop: operations are due at a fixed rate, whatever the server does. If all clients are busy, an
+ * operation waits, and its latency counts from its due time. So a stall shows in all operations that it
+ * delayed. To ignore them is called "coordinated omission". Timers fire about once a millisecond: operations
+ * that become due between two ticks start together at the second tick, and count from there.
  */
 import type { Clock } from "../env/env.ts";
 import type { Driver, DriverListener, RequestKind } from "./driver.ts";
 import type { Recorder } from "./recorder.ts";
 import type { OperationKind, WorkSource } from "./workload.ts";
 
-/** In the closed loop a client pauses this long after a failure. Otherwise it would spin while the server is gone. */
+/**
+ * In the closed loop a client pauses this long after a failure. Otherwise it would spin while the server is
+ * gone.
+ */
 const REST_MS = 20;
 /** A longer time between two ticks is caused by more than the timer itself. */
 const TICK_LATENESS_MS_MAX = 2;
@@ -34,7 +37,10 @@ export interface RunOptions {
   readonly rate?: number | undefined;
 }
 
-/** Runs one phase at a time over an open driver. The state of the clients is in arrays indexed by their numbers. */
+/**
+ * Runs one phase at a time over an open driver. The state of the clients is in arrays indexed by their
+ * numbers.
+ */
 export class Runner implements DriverListener {
   readonly #driver: Driver;
   readonly #clock: Clock;
@@ -61,8 +67,8 @@ export class Runner implements DriverListener {
   }
 
   /**
-   * Starts a phase. `done` resolves when the source is empty, or after `stop`, once all operations are answered or
-   * timed out.
+   * Starts a phase. `done` resolves when the source is empty, or after `stop`, once all operations are
+   * answered or timed out.
    */
   start({ source, recorder, rate }: RunOptions): { done: Promise<void> } {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -156,7 +162,8 @@ export class Runner implements DriverListener {
     if (phase === undefined || schedule === undefined) return;
     const now = this.#clock.nowMs();
     const inTime = now - schedule.lastTickMs <= TICK_LATENESS_MS_MAX;
-    // Operations that became due since the last tick only waited for the timer. Older ones waited for a client.
+    // Operations that became due since the last tick only waited for the timer. Older ones waited for a
+    // client.
     const freshMs = inTime ? schedule.lastTickMs : Number.POSITIVE_INFINITY;
     schedule.lastTickMs = now;
     this.#beginDue(phase, schedule, now, now, freshMs);
@@ -166,8 +173,8 @@ export class Runner implements DriverListener {
   };
 
   /**
-   * Open loop: starts the operations that are due by `untilMs` on idle clients. Those that became due after `freshMs`
-   * count from now, the others from their due time.
+   * Open loop: starts the operations that are due by `untilMs` on idle clients. Those that became due after
+   * `freshMs` count from now, the others from their due time.
    */
   #beginDue(phase: Phase, schedule: Schedule, untilMs: number, nowMs: number, freshMs = nowMs): void {
     const lastMs = Math.min(untilMs, phase.stopMs);

@@ -1,6 +1,6 @@
 /**
- * The operations of the clients: mixes over a growing set of numbered keys. A to F are the core workloads of YCSB
- * (Cooper et al., SoCC 2010, §4.2), with the same proportions and distributions.
+ * The operations of the clients: mixes over a growing set of numbered keys. A to F are the core workloads of
+ * YCSB (Cooper et al., SoCC 2010, §4.2), with the same proportions and distributions.
  */
 import type { Random } from "../lib/prng.ts";
 import { createChooser, type Distribution, type KeyChooser } from "./distribution.ts";
@@ -9,7 +9,8 @@ import { createChooser, type Distribution, type KeyChooser } from "./distributio
 export type OperationKind = "read" | "staleRead" | "update" | "insert" | "scan" | "readModifyWrite";
 
 /**
- * The source of a runner's operations. Its fields describe the last operation drawn, so no object is created for each.
+ * The source of a runner's operations. Its fields describe the last operation drawn, so no object is created
+ * for each.
  */
 export interface WorkSource {
   readonly kind: OperationKind;
@@ -83,9 +84,9 @@ export class Workload implements WorkSource {
 }
 
 /**
- * The existing keys: the initial ones, followed by the inserted ones in order. A key exists after its insert and all
- * earlier ones were answered, so that reads of the latest keys do not come too early. A failed insert counts too, and
- * reading it may find nothing.
+ * The existing keys: the initial ones, followed by the inserted ones in order. A key exists after its insert
+ * and all earlier ones were answered, so that reads of the latest keys do not come too early. A failed insert
+ * counts too, and reading it may find nothing.
  */
 export class KeySpace {
   #next: number;

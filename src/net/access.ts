@@ -7,7 +7,10 @@ import type { Connection } from "../env/env.ts";
 import type { Permissions } from "../security/permissions.ts";
 import type { User } from "../security/user.ts";
 
-/** For the requests of the server itself, such as counting keys or the halves of a COPY. No user can have a name with blanks. */
+/**
+ * For the requests of the server itself, such as counting keys or the halves of a COPY. No user can have a
+ * name with blanks.
+ */
 export const SERVER: Caller = { user: "this server", isCommand: true };
 
 export const UNKNOWN_USERS = errorResponse(
@@ -15,7 +18,10 @@ export const UNKNOWN_USERS = errorResponse(
   "this node is starting, and does not know the cluster's users yet; try again",
 );
 
-/** The user that a connection acts for from now on, or why there is none. `busy`: too many attempts failed or wait; nothing was checked. */
+/**
+ * The user that a connection acts for from now on, or why there is none. `busy`: too many attempts failed or
+ * wait; nothing was checked.
+ */
 export type Login =
   | { readonly kind: "done"; readonly user: string }
   | { readonly kind: "wrong" }
@@ -24,7 +30,9 @@ export type Login =
 /** A refused attempt, as ACL LOG and the audit log have it. */
 export interface Denial {
   readonly reason: "auth" | "command" | "key" | "keyspace" | "channel";
-  /** The command, the key, the keyspace or the channel; for `auth` the command with which the client tried. */
+  /**
+   * The command, the key, the keyspace or the channel; for `auth` the command with which the client tried.
+   */
   readonly object: string;
   readonly user: string;
   /** `host:port`; empty if the request came by way of another node. */

@@ -2,8 +2,9 @@ import type { Clock, Connection } from "../env/env.ts";
 import type { ServerLimits } from "./limits.ts";
 
 /**
- * Counts the bytes that the other side of a connection has not read. Beyond one limit the node stops reading its requests;
- * beyond another, or without progress for too long, it closes the connection. This bounds the memory for unread replies.
+ * Counts the bytes that the other side of a connection has not read. Beyond one limit the node stops reading
+ * its requests; beyond another, or without progress for too long, it closes the connection. This bounds the
+ * memory for unread replies.
  */
 export class Backpressure {
   readonly #connection: Connection;

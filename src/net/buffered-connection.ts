@@ -1,9 +1,11 @@
 /**
- * What the connections of clients and peers share, whatever their protocol: the handshake (`handshake.ts`), one socket write per turn of
- * the event loop (`flush-queue.ts`), backpressure (`backpressure.ts`), and the limits of a server (`limits.ts`).
+ * What the connections of clients and peers share, whatever their protocol: the handshake (`handshake.ts`),
+ * one socket write per turn of the event loop (`flush-queue.ts`), backpressure (`backpressure.ts`), and the
+ * limits of a server (`limits.ts`).
  *
- * For example, a client sends three commands in one packet. `BufferedConnection` appends the bytes to the protocol's input, and calls
- * `handleNext` until no whole request is left. Each reply is appended to `output`, and all replies of one turn leave together.
+ * For example, a client sends three commands in one packet. `BufferedConnection` appends the bytes to the
+ * protocol's input, and calls `handleNext` until no whole request is left. Each reply is appended to
+ * `output`, and all replies of one turn leave together.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
@@ -17,7 +19,10 @@ import type { ServerConnection } from "./server-connection.ts";
 import { UnfinishedRequest } from "./unfinished-request.ts";
 import type { Writer } from "./write-gate.ts";
 
-/** What a protocol adds to a `BufferedConnection`: it reads requests from the input and writes replies to the output. */
+/**
+ * What a protocol adds to a `BufferedConnection`: it reads requests from the input and writes replies to the
+ * output.
+ */
 export interface ConnectionProtocol {
   /** For the log. */
   readonly protocolName: string;
@@ -33,7 +38,9 @@ export interface ConnectionProtocol {
   readonly isWaiting?: boolean;
   /** Grows by the time that long requests take; see `WorkMeter.measuredMs`. */
   readonly measuredMs?: number;
-  /** Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread. */
+  /**
+   * Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread.
+   */
   isBusy(): boolean;
   /** Throws `ProtocolError` if the client may not send as much as the input holds. */
   checkInput(): void;
@@ -69,15 +76,18 @@ const REQUESTS_IN_A_ROW = 128;
 const ROW_MS_MAX = 5;
 
 /**
- * A client's connection. While too much is in flight or unread, it stops reading, unless it has to read ahead (`ReadAhead`). A client
- * that does not read its replies, or stops in the middle of a request, is disconnected.
+ * A client's connection. While too much is in flight or unread, it stops reading, unless it has to read ahead
+ * (`ReadAhead`). A client that does not read its replies, or stops in the middle of a request, is
+ * disconnected.
  */
 export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
   /** When the first request must have arrived, on the monotonic clock. */
   firstRequestDeadlineMs: number | undefined;
-  /** The client has closed its side, or the connection is gone. In the first case the client may still read. */
+  /**
+   * The client has closed its side, or the connection is gone. In the first case the client may still read.
+   */
   hasLeft = false;
   receivedBytes = 0;
   writeBytes = 0;
@@ -92,8 +102,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   readonly #backpressure: Backpressure;
   readonly #unfinished: UnfinishedRequest;
   /**
-   * `ending`: nothing more is received; what has arrived is still handled. `quitting`: no further request is handled. In both
-   * the connection closes once all requests are answered.
+   * `ending`: nothing more is received; what has arrived is still handled. `quitting`: no further request is
+   * handled. In both the connection closes once all requests are answered.
    */
   #phase: "open" | "ending" | "quitting" | "closed" = "open";
   #isQueued = false;
@@ -179,7 +189,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#pauseOrResume();
   }
 
-  /** See `WriteGate.admit`. The protocol keeps a request that is not admitted, and offers it again in `handleNext`. */
+  /**
+   * See `WriteGate.admit`. The protocol keeps a request that is not admitted, and offers it again in
+   * `handleNext`.
+   */
   admitWrite(bytes: number): number | undefined {
     return this.#flushQueue.writes.admit(this, bytes);
   }
@@ -225,7 +238,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     else if (this.#phase !== "quitting") this.#dismiss(this.#protocol.verdict(nowMs));
   }
 
-  /** No event tells a paused connection that its client has stalled, or that another connection has released memory. */
+  /**
+   * No event tells a paused connection that its client has stalled, or that another connection has released
+   * memory.
+   */
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
@@ -247,7 +263,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#protocol.quit();
   }
 
-  /** Something was written to `output`: it is sent at the end of this turn of the event loop, or now if it is large. */
+  /**
+   * Something was written to `output`: it is sent at the end of this turn of the event loop, or now if it is
+   * large.
+   */
   written(): void {
     this.queueFlush();
     if (this.output.length >= SEND_AT_BYTES) this.#send();
@@ -328,7 +347,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
       protocol.checkInput();
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
-      // The protocol could not attribute the exception to a request, so the state of the connection is unknown.
+      // The protocol could not attribute the exception to a request, so the state of the connection is
+      // unknown.
       else this.disconnect(failureResponse(error, this.#env.log).message);
     } finally {
       if (!this.#hasMore) protocol.sendQueued?.();

@@ -5,13 +5,16 @@ import { WriteGate } from "./write-gate.ts";
 
 /** A connection whose output is written at the end of a turn of the event loop. */
 export interface Flushable {
-  /** Sends what was written during the turn, then continues with requests that had to wait. May queue itself again. */
+  /**
+   * Sends what was written during the turn, then continues with requests that had to wait. May queue itself
+   * again.
+   */
   onFlush(): void;
 }
 
 /**
- * The connections to flush at the end of this turn of the event loop. All replies of a turn leave a connection in one system
- * call, and one callback of the clock serves all connections.
+ * The connections to flush at the end of this turn of the event loop. All replies of a turn leave a
+ * connection in one system call, and one callback of the clock serves all connections.
  */
 export class FlushQueue {
   /** Which of the connections may read on. */

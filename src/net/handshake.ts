@@ -12,8 +12,8 @@ import type { ServerConnection } from "./server-connection.ts";
 import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 
 /**
- * Accepts a connection once its protocol is known. Each method returns the object that serves the connection from then on, or
- * `undefined` if it refused the connection and told the client why.
+ * Accepts a connection once its protocol is known. Each method returns the object that serves the connection
+ * from then on, or `undefined` if it refused the connection and told the client why.
  */
 export interface ProtocolAcceptor {
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
@@ -25,8 +25,8 @@ export interface ProtocolAcceptor {
 export const ONLY_TLS = "this node takes only encrypted connections: use TLS";
 
 /**
- * A new connection whose protocol is not known yet. It may be silent for any time, as the idle connections of a pool are. From its
- * first byte, it has `handshakeMsMax` to complete its preamble or first command.
+ * A new connection whose protocol is not known yet. It may be silent for any time, as the idle connections of
+ * a pool are. From its first byte, it has `handshakeMsMax` to complete its preamble or first command.
  */
 export class Handshake implements ServerConnection {
   readonly enforcesTls = true;

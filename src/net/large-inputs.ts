@@ -12,8 +12,9 @@ const LARGE_BYTES = 64 * 1024;
 const RELEASE_MS = 1;
 
 /**
- * Spreads the large requests of many clients over the turns of the event loop: in each turn one connection may receive a large
- * chunk and read on. The others are held, and released one by one, so that small requests come through in between.
+ * Spreads the large requests of many clients over the turns of the event loop: in each turn one connection
+ * may receive a large chunk and read on. The others are held, and released one by one, so that small requests
+ * come through in between.
  */
 export class LargeInputs {
   readonly #clock: Clock;
@@ -24,7 +25,9 @@ export class LargeInputs {
     this.#clock = clock;
   }
 
-  /** Whether `connection`, which has received a chunk of `bytes`, must read nothing until `release` is called. */
+  /**
+   * Whether `connection`, which has received a chunk of `bytes`, must read nothing until `release` is called.
+   */
   mustHold(connection: HeldInput, bytes: number): boolean {
     if (bytes < LARGE_BYTES) return false;
     if (!this.#hasReceived) {

@@ -1,14 +1,20 @@
 import { assert } from "../lib/assert.ts";
 
-/** Limits of one server and of its connections to peers. Each is per node or per connection, as its comment says. */
+/**
+ * Limits of one server and of its connections to peers. Each is per node or per connection, as its comment
+ * says.
+ */
 export interface ServerLimits {
-  /** Open connections of clients. Further clients are answered with an error and closed; peers are still accepted. */
+  /**
+   * Open connections of clients. Further clients are answered with an error and closed; peers are still
+   * accepted.
+   */
   readonly connectionsMax: number;
   /** Connections beyond `connectionsMax` that may be open until it is known whether they are peers. */
   readonly handshakesMax: number;
   /**
-   * Refused connections that may stay open until the client has read the reason. Further ones are closed at once,
-   * because each takes a file descriptor.
+   * Refused connections that may stay open until the client has read the reason. Further ones are closed at
+   * once, because each takes a file descriptor.
    */
   readonly refusalsMax: number;
   /** How long the preamble (binary) or the first command (Redis) may take from its first byte. */
@@ -17,7 +23,7 @@ export interface ServerLimits {
   readonly startWaitMsMax: number;
   /** How long a client may take to authenticate, if the cluster demands it. */
   readonly loginMsMax: number;
-  /** Most bytes of requests that wait on a connection whose client has not authenticated. */
+  /** The maximum number of bytes of requests that wait on a connection whose client has not authenticated. */
   readonly unknownClientBytesMax: number;
   /** After so many wrong passwords a connection is closed. */
   readonly failedLoginsMax: number;
@@ -27,7 +33,10 @@ export interface ServerLimits {
   readonly unfinishedBytesMax: number;
   /** Requests in flight on one client connection. Beyond it, the node stops reading from the connection. */
   readonly requestsInFlightMax: number;
-  /** Unread bytes of replies on one client connection. Beyond it, the node handles no further request of the connection. */
+  /**
+   * Unread bytes of replies on one client connection. Beyond it, the node handles no further request of the
+   * connection.
+   */
   readonly replyBytesPause: number;
   /** Redis protocol: bytes of commands that the node reads ahead on one connection; see `ReadAhead`. */
   readonly readAheadBytesMax: number;
@@ -35,20 +44,27 @@ export interface ServerLimits {
   readonly nodeReadAheadBytesMax: number;
   /** Unread bytes of replies on one client connection. Beyond it, the connection is closed. */
   readonly replyBytesMax: number;
-  /** Unread bytes on a connection that gets messages of a subscription. Beyond it, the connection is closed. */
+  /**
+   * Unread bytes on a connection that gets messages of a subscription. Beyond it, the connection is closed.
+   */
   readonly pushBytesMax: number;
   /** How long replies may wait while the client reads nothing. Then the connection is closed. */
   readonly unreadReplyMsMax: number;
-  /** How long a stopping server waits for the requests in flight, and after that for its peers to disconnect. */
+  /**
+   * How long a stopping server waits for the requests in flight, and after that for its peers to disconnect.
+   */
   readonly stopMsMax: number;
   /** How often deadlines are checked, and so how precisely they are kept. */
   readonly sweepMs: number;
   /**
-   * Redis protocol: most bytes that the commands of one connection may gather for replies over many keys (MGET, KEYS, SCANRANGE),
-   * together with its unread replies.
+   * Redis protocol: most bytes that the commands of one connection may gather for replies over many keys
+   * (MGET, KEYS, SCANRANGE), together with its unread replies.
    */
   readonly gatherBytesMax: number;
-  /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. Paused reads share half as much; see `PausedReads`. */
+  /**
+   * Redis protocol: most memory that a command such as SORT or ZUNION may hold. Paused reads share half as
+   * much; see `PausedReads`.
+   */
   readonly heldBytesMax: number;
   /** Redis protocol: how many SCAN cursors a node remembers. */
   readonly scanCursorsMax: number;
@@ -65,13 +81,18 @@ export interface ServerLimits {
   readonly forwardMsMax: number;
   /** From the start of connecting until both hellos have arrived. */
   readonly peerHandshakeMsMax: number;
-  /** After this silence a watched peer is pinged: one that leads sleeping groups, which send no heartbeats. */
+  /**
+   * After this silence a watched peer is pinged: one that leads sleeping groups, which send no heartbeats.
+   */
   readonly peerPingMs: number;
   /** After this silence any other peer is pinged. */
   readonly peerIdlePingMs: number;
   /** After this silence the connection to a peer is closed and opened again. */
   readonly peerSilentMsMax: number;
-  /** The first wait before connecting again. It doubles up to `reconnectMsMax`; jitter shortens each by up to a half. */
+  /**
+   * The first wait before connecting again. It doubles up to `reconnectMsMax`; jitter shortens each by up to
+   * a half.
+   */
   readonly reconnectMsMin: number;
   readonly reconnectMsMax: number;
 }

@@ -1,9 +1,9 @@
 import type { ServerLimits } from "./limits.ts";
 
 /**
- * The memory for requests that the node has received, but cannot handle until their client reads or a blocked command ends. Normally the
- * node stops reading then. But a client that writes a whole pipeline before it reads would wait forever, and a closed connection would go
- * unnoticed.
+ * The memory for requests that the node has received, but cannot handle until their client reads or a blocked
+ * command ends. Normally the node stops reading then. But a client that writes a whole pipeline before it
+ * reads would wait forever, and a closed connection would go unnoticed.
  */
 export class ReadAhead {
   /** Of all connections. */

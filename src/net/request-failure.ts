@@ -1,4 +1,7 @@
-/** An unexpected exception fails the request that caused it. Only a broken invariant or a failing disk stops the node. */
+/**
+ * An unexpected exception fails the request that caused it. Only a broken invariant or a failing disk stops
+ * the node.
+ */
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import { INTERNAL_MESSAGE } from "../../protocol/resp/single-command.ts";
@@ -9,7 +12,10 @@ import { FatalError } from "../lib/fatal-error.ts";
 /** The text of an exception may hold the data of other users, so only the log gets it. */
 export const INTERNAL = errorResponse("INTERNAL", INTERNAL_MESSAGE);
 
-/** Returns the response to a request that threw. Logs an unexpected exception, and throws it again if the node must stop. */
+/**
+ * Returns the response to a request that threw. Logs an unexpected exception, and throws it again if the node
+ * must stop.
+ */
 export function failureResponse(error: unknown, log: Pick<Log, "error">): ErrorResponse {
   if (error instanceof DataError || error instanceof TransactionAborted) return error.response;
   if (error instanceof FatalError && error.stopsNode) throw error;

@@ -22,7 +22,10 @@ export interface ServerConnection {
 
 /** A protocol for clients that has a port of its own. */
 export interface ClientProtocol {
-  /** `isOverLimit`: the node already has `connectionsMax` clients, so this connection must close after one request. */
+  /**
+   * `isOverLimit`: the node already has `connectionsMax` clients, so this connection must close after one
+   * request.
+   */
   accept(connection: Connection, isOverLimit: boolean): ServerConnection;
   /** Tells a client that too many connections are open. */
   refusal(): Uint8Array;

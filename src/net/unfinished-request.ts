@@ -9,7 +9,10 @@ export class UnfinishedRequest {
     this.#stalledMsMax = stalledMsMax;
   }
 
-  /** Why the connection must be closed; `undefined` if it may stay. `bytes`: received of the request so far, 0 between requests. */
+  /**
+   * Why the connection must be closed; `undefined` if it may stay. `bytes`: received of the request so far, 0
+   * between requests.
+   */
   verdict(nowMs: number, bytes: number): string | undefined {
     if (bytes === 0 || bytes !== this.#bytes) {
       this.#bytes = bytes;

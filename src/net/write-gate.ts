@@ -1,7 +1,8 @@
 /**
- * Bounds the bytes of the writes that the clients of a node have in flight (`docs/internals/decisions/large-data.md`). At the bound, a
- * connection whose next request is a write waits, and the node stops reading from it. The timeout of that write has not begun yet, so
- * load beyond what the disks can take is slowed down and not refused.
+ * Bounds the bytes of the writes that the clients of a node have in flight
+ * (`docs/internals/decisions/large-data.md`). At the bound, a connection whose next request is a write waits,
+ * and the node stops reading from it. The timeout of that write has not begun yet, so load beyond what the
+ * disks can take is slowed down and not refused.
  */
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
@@ -12,19 +13,25 @@ const BYTES_MIN = 1024 * 1024;
 const SLOW_MS = 400;
 /** Without slow writes, the bound doubles in this time. */
 const DOUBLING_MS = 2000;
-/** A connection without a write in flight may always send one of this size, so it does not wait behind a bulk load. */
+/**
+ * A connection without a write in flight may always send one of this size, so it does not wait behind a bulk
+ * load.
+ */
 const SMALL_BYTES = 4096;
 
 /**
- * At a full gate, each connection may still have this share of the bound in flight. So ordinary clients continue while the writes of a bulk
- * load are stuck, for example in a group without a majority. These extra bytes have a second bound of the same size, so that they take no
- * room from the connections that wait.
+ * At a full gate, each connection may still have this share of the bound in flight. So ordinary clients
+ * continue while the writes of a bulk load are stuck, for example in a group without a majority. These extra
+ * bytes have a second bound of the same size, so that they take no room from the connections that wait.
  */
 const CONNECTION_SHARE = 1 / 64;
 
 /** What the gate knows of one connection. */
 export interface Writer {
-  /** Maintained by the gate: the bytes of its writes in flight, and those of them that have passed a full gate. */
+  /**
+   * Maintained by the gate: the bytes of its writes in flight, and those of them that have passed a full
+   * gate.
+   */
   writeBytes: number;
   extraBytes: number;
   /** Handles the requests that have waited, before it returns. */
@@ -59,7 +66,10 @@ export class WriteGate {
     return this.#waiting.size > 0 && this.#waiting.has(writer);
   }
 
-  /** Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the connection must wait for `resumeWrites`. */
+  /**
+   * Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the
+   * connection must wait for `resumeWrites`.
+   */
   admit(writer: Writer, bytes: number): number | undefined {
     const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
     if (isFirst && this.#hasRoom) this.#count(writer, bytes, 0);

@@ -25,7 +25,10 @@ export class Enforcement {
     return this.#names.includes(name);
   }
 
-  /** Adds the cluster's requirements, and returns whether one is new. Throws `StartError` if this node cannot meet them. */
+  /**
+   * Adds the cluster's requirements, and returns whether one is new. Throws `StartError` if this node cannot
+   * meet them.
+   */
   inherit(required: readonly string[]): boolean {
     const added = REQUIREMENTS.filter((name) => required.includes(name) && !this.has(name));
     if (added.includes("tls") && !this.#hasCertificate) {

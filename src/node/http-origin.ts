@@ -1,7 +1,10 @@
 import { formatAddress, isLoopback, parseAddress } from "../lib/address.ts";
 import { addressOf, type NodeConfig, reachableHost } from "../settings/config.ts";
 
-/** `scheme://host:port` to which other nodes redirect HTTP clients; `undefined`: their clients cannot reach this node. */
+/**
+ * `scheme://host:port` to which other nodes redirect HTTP clients; `undefined`: their clients cannot reach
+ * this node.
+ */
 export function httpOriginOf(config: NodeConfig): string | undefined {
   const { http, tls } = config;
   if (http === undefined) return undefined;

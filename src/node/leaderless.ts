@@ -103,8 +103,9 @@ export function createLeaderlessMode(
 }
 
 /**
- * The members of a shard's group by this node's replica of it. They are computed anew only when they have changed. The latest ones in the log count, applied or
- * not: after a start, a replica applies nothing before it hears from a leader, and leaderless keyspaces need none.
+ * The members of a shard's group by this node's replica of it. They are computed anew only when they have
+ * changed. The latest ones in the log count, applied or not: after a start, a replica applies nothing before
+ * it hears from a leader, and leaderless keyspaces need none.
  */
 function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => ReplicaSets | undefined {
   const known: ({ readonly members: Configuration; readonly sets: ReplicaSets } | undefined)[] = [];

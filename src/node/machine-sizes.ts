@@ -1,7 +1,9 @@
 /**
- * Sizes a node to the machine, so that its connections, open tables and caches fit into what the process may use.
+ * Sizes a node to the machine, so that its connections, open tables and caches fit into what the process may
+ * use.
  *
- * Bun ends the process when it needs a file descriptor for itself and there is none. So the node never uses them all.
+ * Bun ends the process when it needs a file descriptor for itself and there is none. So the node never uses
+ * them all.
  */
 import type { MachineLimits } from "../env/env.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
@@ -16,8 +18,8 @@ const MIB = 1024 * KIB;
 /** With fewer open files a node could hardly serve clients. */
 export const OPEN_FILES_MIN = 160;
 /**
- * Kept free of clients and cached tables: 16 for Bun and its threads, 24 for logs and manifests, 32 for the tables that a
- * flush and a compaction use, 8 for short uses.
+ * Kept free of clients and cached tables: 16 for Bun and its threads, 24 for logs and manifests, 32 for the
+ * tables that a flush and a compaction use, 8 for short uses.
  */
 const RESERVED_FILES = 80;
 /** The memory that an idle connection may cost. */

@@ -10,7 +10,10 @@ import type { LsmOptions } from "../storage/lsm-options.ts";
 export interface NodeOptions {
   /** The node can no longer trust its disk or its state. The process must end at once. */
   readonly onFatal: (error: Error) => void;
-  /** The cluster has removed the node and no longer needs it. The process should end; `reason` is a sentence for its log. */
+  /**
+   * The cluster has removed the node and no longer needs it. The process should end; `reason` is a sentence
+   * for its log.
+   */
   readonly onRemoved?: (reason: string) => void;
   /** A cluster has admitted this new node. `explanation` tells the operator what follows from that. */
   readonly onJoined?: (explanation: string) => void;

@@ -1,6 +1,6 @@
 /**
- * The life cycle of a node: start, recovery and shutdown. `services.ts` and `build-components.ts` wire the node together over an injected
- * `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
+ * The life cycle of a node: start, recovery and shutdown. `services.ts` and `build-components.ts` wire the
+ * node together over an injected `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
  */
 
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
@@ -26,13 +26,24 @@ import { STARTING } from "./peer-events.ts";
 import { Services } from "./services.ts";
 
 export interface FlotillaNode extends RequestHandler {
-  /** The parts that exist once the node has recovered its data. The simulator compares replicas through them. */
+  /**
+   * The parts that exist once the node has recovered its data. The simulator compares replicas through them.
+   */
   readonly components: Components | undefined;
-  /** Resolves when the node has recovered its data and listens. Rejects with `StartError`; then nothing was changed. */
+  /**
+   * Resolves when the node has recovered its data and listens. Rejects with `StartError`; then nothing was
+   * changed.
+   */
   start(): Promise<void>;
-  /** Resolves when every shard has a leader that this node knows. Rejects with `StartError` if the cluster refuses this node. */
+  /**
+   * Resolves when every shard has a leader that this node knows. Rejects with `StartError` if the cluster
+   * refuses this node.
+   */
   ready(): Promise<void>;
-  /** Why it can't serve: it reaches no majority of the cluster, and names the nodes that are missing. `undefined` if it does. */
+  /**
+   * Why it can't serve: it reaches no majority of the cluster, and names the nodes that are missing.
+   * `undefined` if it does.
+   */
   waitsFor(): string | undefined;
   /** Hands over leaderships, answers the requests that are in flight, makes everything durable and closes. */
   stop(): Promise<void>;

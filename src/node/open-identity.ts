@@ -6,7 +6,10 @@ import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
 import type { Services } from "./services.ts";
 
-/** Reads or creates the node's identity file, and joins a cluster if the node is new. The caller holds the directory's lock. */
+/**
+ * Reads or creates the node's identity file, and joins a cluster if the node is new. The caller holds the
+ * directory's lock.
+ */
 export async function openIdentity(services: Services, isStopping: () => boolean): Promise<Identity> {
   const { fs } = services.env;
   const directory = services.config.dataDirectory;
@@ -38,7 +41,10 @@ function saveLastStart(services: Services, identity: Identity): void {
   }
 }
 
-/** `--join` with an address that this node does not know must lead to its own cluster. Nodes that do not answer may be down. */
+/**
+ * `--join` with an address that this node does not know must lead to its own cluster. Nodes that do not
+ * answer may be down.
+ */
 async function refuseOtherCluster(
   services: Services,
   { metadata }: Identity,

@@ -32,7 +32,10 @@ import { Enforcement } from "./enforcement.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PeerEvents, STARTING } from "./peer-events.ts";
 
-/** The services of a node that exist before it opens its data directory: the server, access control, peers and gossip. */
+/**
+ * The services of a node that exist before it opens its data directory: the server, access control, peers and
+ * gossip.
+ */
 export class Services {
   readonly env: Env;
   readonly config: NodeConfig;
@@ -144,7 +147,8 @@ export class Services {
         const { host } = this.components!;
         for (const shard of host.ledShards(includesIdle ? host.replicas : host.active)) {
           const replica = host.replicaOf(shard)!;
-          // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the child.
+          // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the
+          // child.
           if (!replica.hasPendingSplit) note(shard, replica.term);
         }
       },
@@ -210,7 +214,10 @@ export class Services {
     };
   }
 
-  /** Enforces the cluster's requirements, and returns whether one is new. Throws `StartError` if this node cannot. */
+  /**
+   * Enforces the cluster's requirements, and returns whether one is new. Throws `StartError` if this node
+   * cannot.
+   */
   inherit(required: readonly string[]): boolean {
     if (!this.enforcement.inherit(required)) return false;
     if (this.enforcement.has("auth")) this.access.requireAuth();

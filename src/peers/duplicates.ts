@@ -1,7 +1,8 @@
 /**
- * Refuses a second process with the identity of a connected peer. The second process is either a restart, whose predecessor's connections
- * have not timed out yet, or runs on a copy of the data directory. It has to retry until these connections close, and is refused
- * permanently if the first process responds to a ping that was sent after the second one appeared.
+ * Refuses a second process with the identity of a connected peer. The second process is either a restart,
+ * whose predecessor's connections have not timed out yet, or runs on a copy of the data directory. It has to
+ * retry until these connections close, and is refused permanently if the first process responds to a ping
+ * that was sent after the second one appeared.
  */
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { PeerHello } from "../../protocol/peer/peer-messages.ts";

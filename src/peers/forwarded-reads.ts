@@ -28,8 +28,9 @@ const NO_ROOM = errorResponse(
 );
 
 /**
- * Backpressure for the reads of single keys that a peer forwards. The peer cannot know the size of the values, so it may ask for more than
- * its connection may buffer. A long value that finds no room is dropped, and read again once the peer has read enough. Short responses pass it.
+ * Backpressure for the reads of single keys that a peer forwards. The peer cannot know the size of the
+ * values, so it may ask for more than its connection may buffer. A long value that finds no room is dropped,
+ * and read again once the peer has read enough. Short responses pass it.
  */
 export class ForwardedReads {
   readonly #output: Output;
@@ -76,7 +77,10 @@ export class ForwardedReads {
       this.#output.reply(this.#deferred.shift()!.requestId, NO_ROOM);
   }
 
-  /** Stays far below the limit at which the connection is closed, because short responses wait behind these bytes. */
+  /**
+   * Stays far below the limit at which the connection is closed, because short responses wait behind these
+   * bytes.
+   */
   get #hasRoom(): boolean {
     return this.#output.unreadBytes + this.#expectedBytes < this.#limits.replyBytesMax / 8;
   }

@@ -42,9 +42,9 @@ export interface IncomingPeerEvents {
 }
 
 /**
- * A connection that another node opened. It brings Raft messages and forwarded requests; the replies go back over it. Reading never
- * pauses, because a heartbeat must not wait behind a slow scan. Requests over the limit are answered with OVERLOADED, and
- * reads of long values wait for room (`ForwardedReads`).
+ * A connection that another node opened. It brings Raft messages and forwarded requests; the replies go back
+ * over it. Reading never pauses, because a heartbeat must not wait behind a slow scan. Requests over the
+ * limit are answered with OVERLOADED, and reads of long values wait for room (`ForwardedReads`).
  */
 export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #connection: Connection;
@@ -151,7 +151,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#backpressure.send(this.#gossipWriter.view());
   }
 
-  /** This node is too busy to read pings. A pong that answers none of them shows the other node that the connection still works. */
+  /**
+   * This node is too busy to read pings. A pong that answers none of them shows the other node that the
+   * connection still works.
+   */
   keepAlive(): void {
     if (this.#closed) return;
     encodePeerPong(this.#writer, NO_PING, this.#deps.env.clock.wallMs());
@@ -183,7 +186,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     const { limits } = this.#deps;
     this.#reads.expire(nowMs);
-    // Until its hello is complete, the time counts from the start of the connection. An admitted node pings when it has nothing to send.
+    // Until its hello is complete, the time counts from the start of the connection. An admitted node pings
+    // when it has nothing to send.
     const silentMs = this.#node === undefined ? nowMs - this.#acceptedMs : this.#silence.check(nowMs);
     const silentMsMax = this.#node === undefined ? limits.peerHandshakeMsMax : limits.peerSilentMsMax;
     const reason =
@@ -210,7 +214,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return isTrusted ? undefined : "it has not proven its identity, and the cluster has users now";
   }
 
-  /** Refuses new requests, and closes the connection when the pending ones are answered. Raft messages still arrive. */
+  /**
+   * Refuses new requests, and closes the connection when the pending ones are answered. Raft messages still
+   * arrive.
+   */
   stop(): void {
     this.#stopping = true;
     this.#leaveIfDone();
@@ -248,7 +255,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#events.heard(hello.node);
   }
 
-  /** Whether the node gets a challenge instead of an answer. Until it has answered that, its hello has no effect. */
+  /**
+   * Whether the node gets a challenge instead of an answer. Until it has answered that, its hello has no
+   * effect.
+   */
   #mustChallenge({ node, challenge, proof }: PeerHello): boolean {
     const { env, secrets, self } = this.#deps;
     const known = secrets?.() ?? [];
@@ -368,7 +378,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #leaveIfDone(): void {
     if (!this.#stopping || this.#closed || this.#inFlight > 0) return;
     if (this.#node !== undefined) {
-      // Nothing more is read. This error follows the last reply, so the peer knows that requests without a reply were not executed.
+      // Nothing more is read. This error follows the last reply, so the peer knows that requests without a
+      // reply were not executed.
       const message = `${this.#deps.self} is stopping`;
       encodeResponse(this.#writer, { kind: "error", error: "SHUTTING_DOWN", message, leader: undefined }, 0);
     }

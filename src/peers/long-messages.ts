@@ -16,7 +16,10 @@ interface LongMessage {
   readonly length: number;
 }
 
-/** Long messages that wait for one peer. They are sent in parts, so that heartbeats and other short messages come through. */
+/**
+ * Long messages that wait for one peer. They are sent in parts, so that heartbeats and other short messages
+ * come through.
+ */
 export class LongMessages {
   readonly #messages: LongMessage[] = [];
   /** How much of the first message was sent. */

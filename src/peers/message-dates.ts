@@ -10,9 +10,10 @@ const NUMBERS = 0x1_0000;
 const PAUSE_MS_MIN = 50;
 
 /**
- * Dates the Raft messages of one peer without comparing clocks. Both nodes number the frames that carry Raft messages,
- * and repeat the last number that they received. So this node knows that a frame with its own number was sent after it
- * had used that number first. A message that was stuck in a connection is as old as it is.
+ * Dates the Raft messages of one peer without comparing clocks. Both nodes number the frames that carry Raft
+ * messages, and repeat the last number that they received. So this node knows that a frame with its own
+ * number was sent after it had used that number first. A message that was stuck in a connection is as old as
+ * it is.
  *
  * The header of a frame has room for 32 bits: the sender's number, and the repeated one (0: none).
  */
@@ -48,8 +49,8 @@ export class MessageDates {
   }
 
   /**
-   * Takes the header of a received frame. Returns a time on this node's clock that is not later than when the frame was
-   * sent; negative infinity: there is no such date.
+   * Takes the header of a received frame. Returns a time on this node's clock that is not later than when the
+   * frame was sent; negative infinity: there is no such date.
    */
   received(header: number): number {
     // A node of an earlier version sends no numbers.
@@ -61,7 +62,10 @@ export class MessageDates {
     return own !== 0 && this.#numbers[at] === own ? this.#timesMs[at]! : Number.NEGATIVE_INFINITY;
   }
 
-  /** While the machine was suspended, its monotonic clock stood still: earlier times say too little about the age of a message. */
+  /**
+   * While the machine was suspended, its monotonic clock stood still: earlier times say too little about the
+   * age of a message.
+   */
   #noticePause(): void {
     const pauses = this.#pauses.check();
     if (pauses === this.#pausesSeen) return;

@@ -49,8 +49,8 @@ const WATCHED_MS = 1_000;
 const CLOCK_MS = 2_000;
 
 /**
- * The connection that this node opens to another one. It reconnects with growing pauses. Pings detect a silent peer (a cut cable, a
- * stopped process), for which TCP alone would take many minutes.
+ * The connection that this node opens to another one. It reconnects with growing pauses. Pings detect a
+ * silent peer (a cut cable, a stopped process), for which TCP alone would take many minutes.
  */
 export class OutgoingPeer implements ConnectionHandler, Flushable {
   readonly #node: NodeId;
@@ -90,12 +90,17 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #retryMs: number;
   /** The start of the current attempt to connect. */
   #startedMs = 0;
-  /** The time of the last bytes on this connection, and of the last ones on either connection with the node. */
+  /**
+   * The time of the last bytes on this connection, and of the last ones on either connection with the node.
+   */
   #connectionHeardMs = 0;
   #nodeHeardMs: number | undefined;
   /** Begins with each connection. */
   #silence: Silence;
-  /** The bytes that were sent on this connection. At the last sweep: those that waited, and those that did not any more. */
+  /**
+   * The bytes that were sent on this connection. At the last sweep: those that waited, and those that did not
+   * any more.
+   */
   #sentBytes = 0;
   #queuedBytes = 0;
   #takenBytes = 0;
@@ -126,7 +131,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#silence = new Silence(0, 0);
   }
 
-  /** Takes over new addresses. Returns `false` if the current one is not among them: this connection is then useless. */
+  /**
+   * Takes over new addresses. Returns `false` if the current one is not among them: this connection is then
+   * useless.
+   */
   useAddresses(addresses: readonly PeerAddress[]): boolean {
     const { host, port } = this.#address;
     const index = addresses.findIndex((other) => other.host === host && other.port === port);
@@ -170,8 +178,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * How long the node has been silent on both connections. Reading this makes the node watched: it is pinged more often, and only
-   * silence since then counts.
+   * How long the node has been silent on both connections. Reading this makes the node watched: it is pinged
+   * more often, and only silence since then counts.
    */
   get silentMs(): number {
     const nowMs = this.#deps.env.clock.nowMs();
@@ -221,7 +229,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#forwards.size;
   }
 
-  /** Adds a message to the frame that the next flush sends. Drops it if there is no connection, or the queue is full. */
+  /**
+   * Adds a message to the frame that the next flush sends. Drops it if there is no connection, or the queue
+   * is full.
+   */
   send(group: GroupId, message: GroupMessage): void {
     if (this.#phase !== "ready" || this.#full()) {
       this.#dropped++;
@@ -595,8 +606,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Pings wait behind a long message. While it is on its way, the peer shows that it is there by taking bytes. Only bytes that had
-   * to wait count: the operating system takes others, whether the peer is there or not.
+   * Pings wait behind a long message. While it is on its way, the peer shows that it is there by taking
+   * bytes. Only bytes that had to wait count: the operating system takes others, whether the peer is there or
+   * not.
    */
   #noticeProgress(queuedBytes: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;

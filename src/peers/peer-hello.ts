@@ -6,7 +6,10 @@ import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Encryption } from "../env/env.ts";
 import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 
-/** Most bytes of a hello: enough for the ids of a few hundred members. A connection may send no more before it is admitted. */
+/**
+ * The maximum number of bytes of a hello: enough for the ids of a few hundred members. A connection may send
+ * no more before it is admitted.
+ */
 export const HELLO_BYTES_MAX = 64 * 1024;
 
 /** Decodes the hello, which must be the first frame. Throws `ProtocolError`. */
@@ -17,7 +20,10 @@ export function expectHello(frame: Frame): PeerHello {
   return decodeHello(frame);
 }
 
-/** Why the node can't be a peer of this one, or `undefined`. `knowsSecret`: it has proven that it knows the secret of the cluster. */
+/**
+ * Why the node can't be a peer of this one, or `undefined`. `knowsSecret`: it has proven that it knows the
+ * secret of the cluster.
+ */
 export function checkHello(
   deps: PeersDependencies,
   hello: PeerHello,

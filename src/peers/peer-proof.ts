@@ -1,6 +1,7 @@
 /**
- * How nodes without certificates prove that they know the secret of their cluster: each answers a random challenge of the other one. The
- * secret itself is never sent. It must be long and random, since whatever reaches the port can get an answer and try secrets at home.
+ * How nodes without certificates prove that they know the secret of their cluster: each answers a random
+ * challenge of the other one. The secret itself is never sent. It must be long and random, since whatever
+ * reaches the port can get an answer and try secrets at home.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { NodeId } from "../../protocol/ids.ts";
@@ -15,7 +16,10 @@ export function newChallenge(random: Random): string {
   return words.map((word) => word.toString(16).padStart(4, "0")).join("");
 }
 
-/** What `from` answers to a challenge of `to`. The names keep an answer from being used in the other direction, or by a third node. */
+/**
+ * What `from` answers to a challenge of `to`. The names keep an answer from being used in the other
+ * direction, or by a third node.
+ */
 export function proofOf(secret: string, from: NodeId, to: NodeId, challenge: string): string {
   return createHmac("sha256", secret)
     .update(JSON.stringify(["flotilla peer", from, to, challenge]))

@@ -27,10 +27,14 @@ export interface PeersDependencies {
   readonly listener: PeerListener;
 
   readonly heardGossip: (message: GossipMessage) => void;
-  /** Messages of leaderless keyspaces have come. The body is borrowed. Throws `ProtocolError` if they are malformed. */
+  /**
+   * Messages of leaderless keyspaces have come. The body is borrowed. Throws `ProtocolError` if they are
+   * malformed.
+   */
   readonly heardReplica: (from: NodeId, body: Uint8Array) => void;
   /**
-   * `node` has answered a ping of the time `askedMs` with its wall clock; `undefined`: it is of a version that does not send it.
+   * `node` has answered a ping of the time `askedMs` with its wall clock; `undefined`: it is of a version
+   * that does not send it.
    */
   readonly heardClock?: (node: NodeId, wallMs: number | undefined, askedMs: number) => void;
   /** Whether this node declines to lead, which all its messages say; and what the messages of others say. */
@@ -40,9 +44,14 @@ export interface PeersDependencies {
   };
   /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */
   readonly requiresTls?: () => boolean;
-  /** Whether nodes must prove their identity to each other: otherwise anyone could bypass the users as a node. */
+  /**
+   * Whether nodes must prove their identity to each other: otherwise anyone could bypass the users as a node.
+   */
   readonly requiresProof?: () => boolean;
-  /** The secrets of the cluster, the one in use first: with them, nodes without certificates prove their identity. */
+  /**
+   * The secrets of the cluster, the one in use first: with them, nodes without certificates prove their
+   * identity.
+   */
   readonly secrets?: (() => readonly string[]) | undefined;
   /** Executes the requests that peers forward. */
   readonly handler: RequestHandler;

@@ -191,7 +191,10 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.stop()));
 });
 
-/** Two nodes that know each other. The system chooses their ports, which must be known before the first one connects. */
+/**
+ * Two nodes that know each other. The system chooses their ports, which must be known before the first one
+ * connects.
+ */
 async function pair(
   limits: Partial<ServerLimits> = {},
   change: (node: Node) => void = () => {},

@@ -1,8 +1,9 @@
 /**
- * The connections to the other nodes. Every node connects to every other one, so each pair has two connections. Over its outgoing
- * connection (`outgoing-peer.ts`) a node sends Raft messages and forwards requests. Over an incoming one (`incoming-peer.ts`) it
- * receives them, and replies. So each node supervises its own way of sending, and there is no need to choose between two crossing
- * connections. Gossip uses either.
+ * The connections to the other nodes. Every node connects to every other one, so each pair has two
+ * connections. Over its outgoing connection (`outgoing-peer.ts`) a node sends Raft messages and forwards
+ * requests. Over an incoming one (`incoming-peer.ts`) it receives them, and replies. So each node supervises
+ * its own way of sending, and there is no need to choose between two crossing connections. Gossip uses
+ * either.
  */
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
@@ -215,7 +216,8 @@ class PeerSet implements Peers {
       left: (incoming, node) => {
         if (this.#incoming.get(node) !== incoming) return;
         this.#incoming.delete(node);
-        // The last messages of a dead leader can arrive after the outgoing connection broke, and cancel the election.
+        // The last messages of a dead leader can arrive after the outgoing connection broke, and cancel the
+        // election.
         if (hasLateMessages && this.#isStarted && !this.isConnected(node))
           this.#deps.listener.disconnected(node);
       },

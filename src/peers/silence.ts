@@ -1,6 +1,7 @@
 /**
- * How long a peer has been silent, as far as this node could have heard it. While this process is busy or paused, messages of the
- * peer wait in the operating system, so a long gap between two checks counts only in part.
+ * How long a peer has been silent, as far as this node could have heard it. While this process is busy or
+ * paused, messages of the peer wait in the operating system, so a long gap between two checks counts only in
+ * part.
  */
 export class Silence {
   readonly #gapMsMax: number;

@@ -13,9 +13,10 @@ export function areUnequal(widths: readonly number[]): boolean {
 }
 
 /**
- * Balances groups with different numbers of shards, so that each node's shards are about proportional to its share. The optimum is a bin
- * packing problem, so this is a local search, widest group first. Every move lowers the sum of load² / share over all nodes. So the search
- * ends, and running it on its own result changes nothing.
+ * Balances groups with different numbers of shards, so that each node's shards are about proportional to its
+ * share. The optimum is a bin packing problem, so this is a local search, widest group first. Every move
+ * lowers the sum of load² / share over all nodes. So the search ends, and running it on its own result
+ * changes nothing.
  */
 export function balanceWidths(
   assignment: GroupAssignment,

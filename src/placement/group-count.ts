@@ -3,8 +3,9 @@ import type { RingOptions } from "./place-shards.ts";
 const GROUPS_PER_NODE = 2;
 
 /**
- * The number of Raft groups that suits a cluster of `nodes` nodes. While every node stores everything, one group is the fastest. Beyond
- * that, it is the power of two nearest to two groups per node, so that all groups have the same number of shards.
+ * The number of Raft groups that suits a cluster of `nodes` nodes. While every node stores everything, one
+ * group is the fastest. Beyond that, it is the power of two nearest to two groups per node, so that all
+ * groups have the same number of shards.
  */
 export function groupCountFor(
   nodes: number,

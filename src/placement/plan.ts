@@ -2,8 +2,8 @@
  * Decides what the placement driver does next: which replicas should move between nodes, and which of these
  * moves may start now.
  *
- * The unit of placement is a Raft group, whose shards move together. In this folder, `shard` is the position of
- * a group among all groups. With one group per shard, that is the shard's number.
+ * The unit of placement is a Raft group, whose shards move together. In this folder, `shard` is the position
+ * of a group among all groups. With one group per shard, that is the shard's number.
  *
  * How it works. Each shard has desired and current replicas. The driver changes only the desired voters, by a
  * move: it adds a node, removes one, or replaces one by another. The shard's leader does the rest. It adds
@@ -67,13 +67,13 @@ export interface PlacementView {
 }
 
 export interface MoveLimits {
-  /** Most replicas that a node receives at a time. */
+  /** The maximum number of replicas that a node receives at a time. */
   readonly movesPerNode: number;
   /** A node receives several replicas at a time only if they have at most this many bytes together. */
   readonly bytesPerNode: number;
-  /** Most replicas that are copied at a time in the whole cluster. */
+  /** The maximum number of replicas that are copied at a time in the whole cluster. */
   readonly moves: number;
-  /** Most bytes a second for copies in the whole cluster. */
+  /** The maximum number of bytes a second for copies in the whole cluster. */
   readonly bytesPerSecond: number;
   /** The time of a move without the copying: to notice, catch up and confirm. */
   readonly moveSeconds: number;

@@ -150,7 +150,10 @@ export class ConfigurationHistory {
     return false;
   }
 
-  /** The index of the earliest configuration from which `node`, a current member, is known to have been a member without interruption. */
+  /**
+   * The index of the earliest configuration from which `node`, a current member, is known to have been a
+   * member without interruption.
+   */
   memberSince(node: NodeId): LogIndex {
     const absent = this.#memberships.findLastIndex(({ configuration }) => !isMember(configuration, node));
     const { index } = this.#memberships[absent + 1] ?? this.current;

@@ -2,9 +2,9 @@ import { assert } from "../lib/assert.ts";
 import type { RaftConfig } from "./types.ts";
 
 /**
- * The election timer: ticks since this node heard the current leader or granted a vote. The followers of a leader get
- * different timeouts. Any other timeout is drawn at random from [electionTicks, 2 × electionTicks), so that split votes
- * end (Raft §5.2).
+ * The election timer: ticks since this node heard the current leader or granted a vote. The followers of a
+ * leader get different timeouts. Any other timeout is drawn at random from [electionTicks, 2 ×
+ * electionTicks), so that split votes end (Raft §5.2).
  */
 export class ElectionTimer {
   readonly #electionTicks: number;

@@ -15,19 +15,23 @@ const SUCCESSION_TICKS = 2;
 const RANKS = 5;
 
 /**
- * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1, §5.2, §5.4.1). Two additions to
- * the paper keep a partially connected node, or one that does not know of its removal, from deposing leaders again and again:
+ * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1,
+ * §5.2, §5.4.1). Two additions to the paper keep a partially connected node, or one that does not know of its
+ * removal, from deposing leaders again and again:
  *
  * - PreVote: a node asks the others whether it could win before it raises its term (thesis §9.6).
- * - Leader protection: a node ignores candidates if it has heard from a leader within an election timeout (thesis §4.2.3).
+ * - Leader protection: a node ignores candidates if it has heard from a leader within an election timeout
+ *   (thesis §4.2.3).
  *
- * Only voters campaign: those of the latest configuration, or of an earlier one that may still apply. For example, a leader dies after
- * appending the entry that removes it. Its log may be the only one that is new enough to win, so it must campaign after its restart,
- * although its own vote doesn't count (§4.2.2). A node also grants its vote to a candidate that it does not know as a member, because the
- * candidate may have a newer configuration (thesis §4.1).
+ * Only voters campaign: those of the latest configuration, or of an earlier one that may still apply. For
+ * example, a leader dies after appending the entry that removes it. Its log may be the only one that is new
+ * enough to win, so it must campaign after its restart, although its own vote doesn't count (§4.2.2). A node
+ * also grants its vote to a candidate that it does not know as a member, because the candidate may have a
+ * newer configuration (thesis §4.1).
  *
- * If an earlier replica of the group was dropped from this node, the new one keeps its term and vote. The last entry of the dropped log is
- * called the floor. A commit may have counted on that entry, so this node votes as if it still had it.
+ * If an earlier replica of the group was dropped from this node, the new one keeps its term and vote. The
+ * last entry of the dropped log is called the floor. A commit may have counted on that entry, so this node
+ * votes as if it still had it.
  */
 export class Election {
   readonly #id: NodeId;
@@ -53,7 +57,10 @@ export class Election {
   #sinceLeader: number;
   /** Set while this node is a candidate or pre-candidate. */
   #ballot: Ballot | undefined;
-  /** A recent pre-vote that was ignored to protect the leader. Its sender may just have noticed the leader's death first. */
+  /**
+   * A recent pre-vote that was ignored to protect the leader. Its sender may just have noticed the leader's
+   * death first.
+   */
   #ignoredPreVote: { readonly request: VoteRequest; ticks: number } | undefined;
 
   constructor(config: RaftConfig, log: RaftLog, outbox: Outbox, hardState: HardState, patience: Patience) {
@@ -62,7 +69,8 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
-    // A restarted node may have heard a leader just before its crash, so it assumes that it did. With term 0, it has never had one.
+    // A restarted node may have heard a leader just before its crash, so it assumes that it did. With term 0,
+    // it has never had one.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
     this.#log = log;
     this.#outbox = outbox;
@@ -125,7 +133,8 @@ export class Election {
   /** A message of this term's leader arrived. */
   onLeaderHeard(leader: NodeId): void {
     if (this.#role === "leader") broken(`raft: ${leader} and ${this.#id} both lead term ${this.#term}`);
-    // Only the same leader's silence counts as a late message. If the leader has changed, the old one was lost.
+    // Only the same leader's silence counts as a late message. If the leader has changed, the old one was
+    // lost.
     if (leader === this.#lastLeader) this.#patience.heardAfter(this.#sinceLeader);
     const isNew = leader !== this.#leader;
     this.#role = "follower";
@@ -140,8 +149,8 @@ export class Election {
 
   /**
    * The connection to `node` broke. If `node` led, it is probably dead: this node stops protecting it.
-   * The voters campaign in turn, the first one at once, so that they don't split the vote. The order rotates with
-   * the term. With leases, every voter has to wait for its full election timeout.
+   * The voters campaign in turn, the first one at once, so that they don't split the vote. The order rotates
+   * with the term. With leases, every voter has to wait for its full election timeout.
    */
   onUnreachable(node: NodeId): void {
     if (node !== this.#leader || this.#role === "leader" || this.#usesLeases) return;
@@ -160,9 +169,10 @@ export class Election {
   }
 
   /**
-   * Sets this follower's election timeout so that the followers campaign in turn if the new leader falls silent. With the random timeouts
-   * of the paper, the first campaign would start later, and two candidates might split the vote. The first follower waits a little longer
-   * than an election timeout: the others may have heard the leader a little later, and would still protect it.
+   * Sets this follower's election timeout so that the followers campaign in turn if the new leader falls
+   * silent. With the random timeouts of the paper, the first campaign would start later, and two candidates
+   * might split the vote. The first follower waits a little longer than an election timeout: the others may
+   * have heard the leader a little later, and would still protect it.
    */
   #waitByRank(leader: NodeId): void {
     const rank = this.#rankWithout(leader);
@@ -171,7 +181,10 @@ export class Election {
     else this.#timer.restartWith(this.#electionTicks + (rankTicks >> 1) + rankTicks * rank);
   }
 
-  /** The turn of this node among the voters without `leader`, in an order that rotates with the term; `undefined`: not a voter. */
+  /**
+   * The turn of this node among the voters without `leader`, in an order that rotates with the term;
+   * `undefined`: not a voter.
+   */
   #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
     const at = voters.indexOf(this.#id);
@@ -208,9 +221,9 @@ export class Election {
     this.#leader = undefined;
     this.#term = nextTerm(this.#term);
     this.#votedFor = this.#id;
-    // The candidate's own vote counts from the start, although it is not durable yet. With other voters that is safe, because the vote
-    // requests leave only after the sync. A single voter wins at once, but its commits and reads wait for the log write that contains the
-    // vote.
+    // The candidate's own vote counts from the start, although it is not durable yet. With other voters that
+    // is safe, because the vote requests leave only after the sync. A single voter wins at once, but its
+    // commits and reads wait for the log write that contains the vote.
     this.#ballot = new Ballot(this.#log.membership.configuration, this.#id);
     if (this.#ballot.result === "won") this.#becomeLeader();
     else this.#requestVotes(false, transfer);
@@ -271,8 +284,8 @@ export class Election {
   }
 
   /**
-   * Whether the only voters are the lost leader, `candidate` and this node. If this node refuses the candidate, no other node can win, so
-   * it need not wait for its turn.
+   * Whether the only voters are the lost leader, `candidate` and this node. If this node refuses the
+   * candidate, no other node can win, so it need not wait for its turn.
    */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
@@ -281,9 +294,9 @@ export class Election {
   }
 
   /**
-   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1), including those of its earlier
-   * replicas (the floor). A replica without any configuration refuses, because it can't be a voter yet: a replica becomes one only after
-   * its log names it as a member.
+   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1),
+   * including those of its earlier replicas (the floor). A replica without any configuration refuses, because
+   * it can't be a voter yet: a replica becomes one only after its log names it as a member.
    */
   #isAcceptable({ lastIndex, lastTerm }: VoteRequest): boolean {
     const { membership } = this.#log;
@@ -304,7 +317,10 @@ export class Election {
     return lastTerm > term || (lastTerm === term && lastIndex >= index);
   }
 
-  /** Answers a vote request. The reply waits until the vote is durable, or a crash could make this node vote twice in one term. */
+  /**
+   * Answers a vote request. The reply waits until the vote is durable, or a crash could make this node vote
+   * twice in one term.
+   */
   answer(request: VoteRequest, granted: boolean): void {
     this.#outbox.afterSync({
       kind: "voteReply",

@@ -22,7 +22,10 @@ import type { MembershipRefusal, RaftConfig, SnapshotRequest } from "./types.ts"
 
 const NO_DATA = new Uint8Array(0);
 
-/** One set of voters, of which the leader needs a majority. `values` is scratch space with one number per voter. */
+/**
+ * One set of voters, of which the leader needs a majority. `values` is scratch space with one number per
+ * voter.
+ */
 interface VoterSet {
   readonly includesSelf: boolean;
   readonly followers: readonly Progress[];
@@ -63,8 +66,8 @@ export class Leadership {
   #olderLogEnd: LogIndex;
 
   /**
-   * Starts a term by appending a `noop`. The leader commits entries of earlier terms only together with one of its own term (see
-   * `advanceCommit`), and must not wait for a client to supply that (Raft §8).
+   * Starts a term by appending a `noop`. The leader commits entries of earlier terms only together with one
+   * of its own term (see `advanceCommit`), and must not wait for a client to supply that (Raft §8).
    */
   constructor(config: RaftConfig, term: Term, log: RaftLog, reads: ReadRounds, patience: Patience) {
     this.#patience = patience;
@@ -91,16 +94,16 @@ export class Leadership {
   }
 
   /**
-   * Whether the follower is active and has really answered. A follower counts as active without any answer after an election, after the
-   * group wakes up, or for a while after its connection broke (`Progress`).
+   * Whether the follower is active and has really answered. A follower counts as active without any answer
+   * after an election, after the group wakes up, or for a while after its connection broke (`Progress`).
    */
   #responds(follower: Progress): boolean {
     return follower.hasAnswered && this.isActive(follower);
   }
 
   /**
-   * Whether the leader has heard from no majority for an election timeout (etcd's CheckQuorum). Another node may lead by now, so this one
-   * must step down (thesis §6.2).
+   * Whether the leader has heard from no majority for an election timeout (etcd's CheckQuorum). Another node
+   * may lead by now, so this one must step down (thesis §6.2).
    */
   get lostQuorum(): boolean {
     for (const { includesSelf, followers } of this.#voterSets) {
@@ -164,8 +167,9 @@ export class Leadership {
   }
 
   /**
-   * Whether a majority of `voters` responds, so that the change can be committed. A change that stays uncommitted would block all later
-   * ones. A leader that was just elected or woke up counts all followers as active, so only those that have answered it count here.
+   * Whether a majority of `voters` responds, so that the change can be committed. A change that stays
+   * uncommitted would block all later ones. A leader that was just elected or woke up counts all followers as
+   * active, so only those that have answered it count here.
    */
   #majorityResponds(voters: readonly NodeId[]): boolean {
     const heard = voters.filter((voter) => {
@@ -194,7 +198,8 @@ export class Leadership {
   }
 
   /**
-   * Rebuilds the followers and the voter sets from the latest configuration in the log. `next` is the first entry to send to new members.
+   * Rebuilds the followers and the voter sets from the latest configuration in the log. `next` is the first
+   * entry to send to new members.
    */
   #applyConfiguration(next: LogIndex): void {
     const { configuration } = this.#log.membership;
@@ -240,9 +245,9 @@ export class Leadership {
   }
 
   /**
-   * Whether a learner rejects entries that it has acknowledged before, because its replica was dropped and a new one created. The leader
-   * then forgets its progress. That is safe, because learners never count toward a commit. If the rejection was merely delayed, the next
-   * probe finds the match again.
+   * Whether a learner rejects entries that it has acknowledged before, because its replica was dropped and a
+   * new one created. The leader then forgets its progress. That is safe, because learners never count toward
+   * a commit. If the rejection was merely delayed, the next probe finds the match again.
    */
   #hasLostLog(follower: Progress, { index }: AppendReply): boolean {
     if (index > follower.match || follower.state === "snapshot") return false;
@@ -283,9 +288,10 @@ export class Leadership {
   }
 
   /**
-   * Returns the read round (`reads.ts`) of a read that arrives at `now`. The read must wait until a majority confirms the round, because
-   * another node may have become the leader and committed newer writes without this node's knowledge (thesis §6.4). Reads between two
-   * Outputs share one round. A read that accepts a lease gets a round that is granted at once, if a lease holds.
+   * Returns the read round (`reads.ts`) of a read that arrives at `now`. The read must wait until a majority
+   * confirms the round, because another node may have become the leader and committed newer writes without
+   * this node's knowledge (thesis §6.4). Reads between two Outputs share one round. A read that accepts a
+   * lease gets a round that is granted at once, if a lease holds.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
@@ -303,8 +309,8 @@ export class Leadership {
   }
 
   /**
-   * Ends the lease after a pause that the clock may have missed. The unconfirmed rounds also began before that pause, so they may still
-   * confirm reads, but must not start a new lease.
+   * Ends the lease after a pause that the clock may have missed. The unconfirmed rounds also began before
+   * that pause, so they may still confirm reads, but must not start a new lease.
    */
   endLease(): void {
     this.#lease.interrupt();
@@ -335,9 +341,9 @@ export class Leadership {
   }
 
   /**
-   * Completes a membership change by dropping the outgoing voters. The leader may do so once the joint configuration is committed, because
-   * from then on no leader can be elected without a majority of the new voters (thesis §4.3). Like every membership change, this waits for
-   * the first commit of the term.
+   * Completes a membership change by dropping the outgoing voters. The leader may do so once the joint
+   * configuration is committed, because from then on no leader can be elected without a majority of the new
+   * voters (thesis §4.3). Like every membership change, this waits for the first commit of the term.
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
@@ -372,8 +378,8 @@ export class Leadership {
   }
 
   /**
-   * Tells the most up-to-date active voter to campaign at once, since this node is no longer a voter. The group then need not wait for an
-   * election timeout.
+   * Tells the most up-to-date active voter to campaign at once, since this node is no longer a voter. The
+   * group then need not wait for an election timeout.
    */
   transferAfterRemoval(outbox: Outbox): void {
     let best: Progress | undefined;
@@ -384,11 +390,12 @@ export class Leadership {
   }
 
   /**
-   * Tells the most up-to-date voter to campaign at once, as this leader steps down for lack of a majority. The network may lose only the
-   * messages to this node. The followers have then heard its heartbeats until now, and would wait for another election timeout.
+   * Tells the most up-to-date voter to campaign at once, as this leader steps down for lack of a majority.
+   * The network may lose only the messages to this node. The followers have then heard its heartbeats until
+   * now, and would wait for another election timeout.
    *
-   * The leader sends nothing if messages have recently been late. The network may then just be slow, and the followers decide for
-   * themselves whether they need another leader.
+   * The leader sends nothing if messages have recently been late. The network may then just be slow, and the
+   * followers decide for themselves whether they need another leader.
    */
   transferUnheard(outbox: Outbox): void {
     if (this.#patience.hasLateMessages) return;
@@ -416,8 +423,8 @@ export class Leadership {
   }
 
   #sendTimeoutNow(to: Progress, outbox: Outbox): void {
-    // The lease is no longer safe: this message may arrive at any later time, and voters grant its receiver their votes even while they
-    // hear from this leader.
+    // The lease is no longer safe: this message may arrive at any later time, and voters grant its receiver
+    // their votes even while they hear from this leader.
     this.#lease.giveUp();
     outbox.now({ kind: "timeoutNow", from: this.#config.id, to: to.node, term: this.#term });
   }
@@ -478,8 +485,8 @@ export class Leadership {
 
   /**
    * Whether the group can quiesce: nothing is in progress, and every member responds and is up to date. A
-   * silent learner does not prevent it, because its node may be away for years (`docs/internals/decisions/learners.md`).
-   * It reports back when it returns (`Election.tick`).
+   * silent learner does not prevent it, because its node may be away for years
+   * (`docs/internals/decisions/learners.md`). It reports back when it returns (`Election.tick`).
    */
   get canQuiesce(): boolean {
     const log = this.#log;
@@ -509,8 +516,9 @@ export class Leadership {
   }
 
   /**
-   * To be called when the group wakes up. The leader got no ticks while it was quiescent, so it can't tell how long ago it heard its
-   * followers. It must not quiesce again until they have answered. If no majority does within an election timeout, it steps down.
+   * To be called when the group wakes up. The leader got no ticks while it was quiescent, so it can't tell
+   * how long ago it heard its followers. It must not quiesce again until they have answered. If no majority
+   * does within an election timeout, it steps down.
    */
   woke(): void {
     for (const follower of this.#followers) follower.slept(this.isActive(follower), this.#now);
@@ -538,8 +546,9 @@ export class Leadership {
   }
 
   /**
-   * Grants the read rounds that a majority has confirmed. Before the first commit of its term, the leader grants none, because its commit
-   * index may still lack entries that its predecessor has committed (Raft §8).
+   * Grants the read rounds that a majority has confirmed. Before the first commit of its term, the leader
+   * grants none, because its commit index may still lack entries that its predecessor has committed (Raft
+   * §8).
    */
   #grantReads(): void {
     if (this.#log.commit < this.#termStart) return;

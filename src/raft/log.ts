@@ -140,8 +140,9 @@ export class RaftLog {
   }
 
   /**
-   * Whether a candidate's log has every entry that this node might have helped to commit (Raft §5.4.1). The term of the last entry counts
-   * first, and the length only breaks a tie, because a longer log may end in uncommitted entries of a deposed leader.
+   * Whether a candidate's log has every entry that this node might have helped to commit (Raft §5.4.1). The
+   * term of the last entry counts first, and the length only breaks a tie, because a longer log may end in
+   * uncommitted entries of a deposed leader.
    */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     return lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#last);
@@ -169,9 +170,10 @@ export class RaftLog {
   }
 
   /**
-   * The last index up to `index` whose term is at most `maxTerm`. Suppose that another log has the term `maxTerm` at `index`. Terms never
-   * decrease along a log, so the later terms in this log can't match any of its entries up to there. Each round trip thus skips whole terms
-   * in the search for the last matching entry (Raft §5.3, end). The search stops just before the first entry.
+   * The last index up to `index` whose term is at most `maxTerm`. Suppose that another log has the term
+   * `maxTerm` at `index`. Terms never decrease along a log, so the later terms in this log can't match any of
+   * its entries up to there. Each round trip thus skips whole terms in the search for the last matching entry
+   * (Raft §5.3, end). The search stops just before the first entry.
    */
   lastWithTermUpTo(index: LogIndex, maxTerm: Term): LogIndex {
     let at = logIndex(Math.min(index, this.#last));
@@ -196,7 +198,8 @@ export class RaftLog {
 
   /**
    * Replaces the log by a snapshot that is newer than the commit index and not part of this log. It counts as
-   * durable from now on, because the owner completes the `Install` before it carries out anything that follows.
+   * durable from now on, because the owner completes the `Install` before it carries out anything that
+   * follows.
    */
   install({ index, lastTerm, membership }: ReceivedSnapshot): void {
     assert(
@@ -230,8 +233,8 @@ export class RaftLog {
   /** The log is durable up to `index`, unless the entry there no longer has `entryTerm`. */
   persistedTo(index: LogIndex, entryTerm: Term): void {
     if (index <= this.#persisted) return;
-    // The owner can't have written an entry that is still in the tail or has another term. So this report concerns an entry that was
-    // truncated while the disk was busy.
+    // The owner can't have written an entry that is still in the tail or has another term. So this report
+    // concerns an entry that was truncated while the disk was busy.
     if (index >= this.#tailFirst() || this.term(index) !== entryTerm) return;
     this.#persisted = index;
   }
@@ -269,7 +272,10 @@ export class RaftLog {
     return entries;
   }
 
-  /** Compacted entries are skipped: the owner compacts only entries that it has applied, perhaps before a restart. */
+  /**
+   * Compacted entries are skipped: the owner compacts only entries that it has applied, perhaps before a
+   * restart.
+   */
   #nextToDeliver(): LogIndex {
     return logIndex(Math.max(this.#delivered + 1, this.#stored.firstIndex));
   }

@@ -1,7 +1,7 @@
 import { AssertionError } from "../lib/assert.ts";
 
 /**
- * The log lacks entries that this replica has acknowledged. The replica must stop, but the cause is outside the program: an old copy of the
- * data was restored, or the disk lost synced writes.
+ * The log lacks entries that this replica has acknowledged. The replica must stop, but the cause is outside
+ * the program: an old copy of the data was restored, or the disk lost synced writes.
  */
 export class LostEntriesError extends AssertionError {}

@@ -1,14 +1,20 @@
-/** This many late messages in a short time show that the network is slow or loses packets. A single cut is one or two. */
+/**
+ * This many late messages in a short time show that the network is slow or loses packets. A single cut is one
+ * or two.
+ */
 const LATE_MIN = 3;
-/** In election timeouts: the longest silence that counts as late, the short time, and how long a node then stays patient. */
+/**
+ * In election timeouts: the longest silence that counts as late, the short time, and how long a node then
+ * stays patient.
+ */
 const LATE_MAX = 1.4;
 const SPAN = 6;
 const HOLD = 20;
 
 /**
- * How long a node may be silent before it counts as dead: an election timeout, and more while messages often arrive late.
- * On a network that loses packets, TCP repeats them after 0.2 s, 0.6 s, 1.4 s and so on. With a fixed timeout, working
- * leaders would be replaced again and again, and a new one is no better.
+ * How long a node may be silent before it counts as dead: an election timeout, and more while messages often
+ * arrive late. On a network that loses packets, TCP repeats them after 0.2 s, 0.6 s, 1.4 s and so on. With a
+ * fixed timeout, working leaders would be replaced again and again, and a new one is no better.
  *
  * Leases do not depend on this: the promises behind them last for an election timeout.
  */

@@ -103,7 +103,10 @@ export class Progress {
     this.committed(commit);
   }
 
-  /** The commit index has moved. A follower that asks for it gets it without waiting for new entries or a heartbeat. */
+  /**
+   * The commit index has moved. A follower that asks for it gets it without waiting for new entries or a
+   * heartbeat.
+   */
   committed(commit: LogIndex): void {
     if (this.#asksForCommit && this.#state === "replicate" && commit > this.#toldCommit) this.#nudge = true;
   }
@@ -114,14 +117,17 @@ export class Progress {
     this.#asksForCommit = false;
   }
 
-  /** Whether to send an empty append: it asks whether earlier ones arrived, and tells what is committed. True once per nudge. */
+  /**
+   * Whether to send an empty append: it asks whether earlier ones arrived, and tells what is committed. True
+   * once per nudge.
+   */
   takeNudge(): boolean {
     const nudge = this.#nudge;
     this.#nudge = false;
     return nudge;
   }
 
-  /** Most bytes in the next append. */
+  /** The maximum number of bytes in the next append. */
   get appendBytesMax(): number {
     return Math.min(this.#limits.appendBytesMax, this.#limits.inflightBytesMax - this.#inflightBytes);
   }

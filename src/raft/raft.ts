@@ -7,8 +7,9 @@
  * parameter: the same calls always give the same Outputs. The code that makes these calls and carries out the
  * Outputs is called the core's owner. In a node, that is `src/replica/replica.ts`.
  *
- * For example, `propose` on a leader makes the next Output hold the entry to write, and an append for each follower. The owner reports
- * its sync, and passes in a follower's reply. Two of three members now have the entry, so the Output after that holds it as committed.
+ * For example, `propose` on a leader makes the next Output hold the entry to write, and an append for each
+ * follower. The owner reports its sync, and passes in a follower's reply. Two of three members now have the
+ * entry, so the Output after that holds it as committed.
  *
  * - Elections (`election.ts`; Raft §5.2, §5.4.1) use PreVote and protect a leader that is still heard (thesis
  *   §9.6, §4.2.3).
@@ -72,16 +73,17 @@ import type {
  */
 const COMMITTED_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * Raft need not store the commit index, but a stored one lets a restarted node apply its log before it hears from a leader. An Output with
- * entries also stores the commit index once that is this many entries ahead of the stored one.
+ * Raft need not store the commit index, but a stored one lets a restarted node apply its log before it hears
+ * from a leader. An Output with entries also stores the commit index once that is this many entries ahead of
+ * the stored one.
  */
 const COMMIT_LAG_MAX = 1024;
 const NO_DATA = new Uint8Array(0);
 
 /**
- * Creates a core from the state on disk: `log`, all of which counts as durable, and `hardState` (for a new replica: term 0, no vote, commit
- * 0). The core starts as a follower. It does not hand out the entries up to `applied` again; by default, `Output.committed` starts at the
- * log's first entry.
+ * Creates a core from the state on disk: `log`, all of which counts as durable, and `hardState` (for a new
+ * replica: term 0, no vote, commit 0). The core starts as a follower. It does not hand out the entries up to
+ * `applied` again; by default, `Output.committed` starts at the log's first entry.
  */
 export function createRaft(
   config: RaftConfig,
@@ -215,8 +217,9 @@ class Raft implements RaftCore {
     if (message.to !== this.#config.id || message.from === this.#config.id) return;
     if (isAnswer(message) && !isMember(this.membership.configuration, message.from)) return;
     this.#wakeSelf();
-    // A request of an older term is answered with the current one, and a newer term makes this node a follower (Raft §5.1). Vote requests and
-    // pre-votes are the exceptions: they must not always raise the term.
+    // A request of an older term is answered with the current one, and a newer term makes this node a
+    // follower (Raft §5.1). Vote requests and pre-votes are the exceptions: they must not always raise the
+    // term.
     if (message.term < this.term) this.#answerOld(message);
     else if (message.kind === "vote") this.#election.onVoteRequest(message);
     else if (message.kind === "voteReply" && message.preVote && message.granted) {
@@ -322,7 +325,8 @@ class Raft implements RaftCore {
 
   continueAlone(index: LogIndex): void {
     this.#wakeSelf();
-    // Begin a new term, so that none of the following entries has the same index and term as an entry of the lost leader.
+    // Begin a new term, so that none of the following entries has the same index and term as an entry of the
+    // lost leader.
     this.#election.becomeFollower(nextTerm(this.term));
     this.#updateRole();
     while (this.#log.lastIndex < index) this.#log.append(this.term, "noop", NO_DATA);
@@ -339,8 +343,8 @@ class Raft implements RaftCore {
   }
 
   unreachable(node: NodeId): void {
-    // In a quiescent group, this also wakes the leader if it is alive. Otherwise two awake followers would wait in vain for its heartbeats,
-    // and elect another leader.
+    // In a quiescent group, this also wakes the leader if it is alive. Otherwise two awake followers would
+    // wait in vain for its heartbeats, and elect another leader.
     this.wake();
     this.#leadership?.onUnreachable(node);
     this.#election.onUnreachable(node);
@@ -363,7 +367,8 @@ class Raft implements RaftCore {
     if (term > this.term) this.#election.becomeFollower(term);
     this.#updateRole();
     this.#election.onLeaderHeard(from);
-    // If the log already has the snapshot's last entry, it has all earlier ones too, so the node keeps its log (Raft §7).
+    // If the log already has the snapshot's last entry, it has all earlier ones too, so the node keeps its
+    // log (Raft §7).
     if (index > this.#log.commit && this.#log.term(index) !== lastTerm) this.#log.install(snapshot);
     else this.#log.commitTo(index);
     this.#answerAppend(from, true, index, index);
@@ -390,7 +395,8 @@ class Raft implements RaftCore {
   }
 
   takeOutput(): Output {
-    // The leader builds its appends first, because they read their entries from the tail, which `takeTail` empties.
+    // The leader builds its appends first, because they read their entries from the tail, which `takeTail`
+    // empties.
     this.#leadership?.fill(this.#outbox);
     const hardState = this.#takeHardState();
     const committed = this.#log.takeCommitted(COMMITTED_BYTES_MAX);
@@ -452,13 +458,19 @@ class Raft implements RaftCore {
     else this.#answerAppend(request.from, true, matched, matched);
   }
 
-  /** The hint names the last entry that may match the leader's log, so that the leader need not step back one entry at a time. */
+  /**
+   * The hint names the last entry that may match the leader's log, so that the leader need not step back one
+   * entry at a time.
+   */
   #reject(request: AppendRequest): void {
     const hintIndex = this.#log.lastWithTermUpTo(request.prevIndex, request.prevTerm);
     this.#answerAppend(request.from, false, request.prevIndex, hintIndex);
   }
 
-  /** The reply waits for the sync: the leader counts it toward a majority, so the entries must survive a crash of this node. */
+  /**
+   * The reply waits for the sync: the leader counts it toward a majority, so the entries must survive a crash
+   * of this node.
+   */
   #answerAppend(to: NodeId, accepted: boolean, index: LogIndex, hintIndex: LogIndex): void {
     this.#outbox.afterSync({
       kind: "appendReply",
@@ -474,8 +486,8 @@ class Raft implements RaftCore {
 
   #onHeartbeat(heartbeat: Heartbeat): void {
     if (heartbeat.commit > this.#log.lastIndex && heartbeat.commit <= (this.#config.floor?.index ?? 0)) {
-      // An earlier replica on this node acknowledged these entries, and was then dropped with its log. The rejection tells the leader that
-      // this replica has a new, shorter log.
+      // An earlier replica on this node acknowledged these entries, and was then dropped with its log. The
+      // rejection tells the leader that this replica has a new, shorter log.
       this.#answerAppend(heartbeat.from, false, heartbeat.commit, this.#log.lastIndex);
       return;
     }
@@ -486,11 +498,13 @@ class Raft implements RaftCore {
   }
 
   /**
-   * A reply to a heartbeat says that this node follows no newer leader. A crash can't make that untrue, because a vote for a newer leader
-   * is durable before it is sent. So the reply doesn't wait for the disk, and neither do the reads that it confirms.
+   * A reply to a heartbeat says that this node follows no newer leader. A crash can't make that untrue,
+   * because a vote for a newer leader is durable before it is sent. So the reply doesn't wait for the disk,
+   * and neither do the reads that it confirms.
    *
-   * With leases, the reply also promises not to vote for an election timeout. A restarted node keeps that promise only if it finds a term
-   * on its disk, so a node that has not stored one yet replies after the sync.
+   * With leases, the reply also promises not to vote for an election timeout. A restarted node keeps that
+   * promise only if it finds a term on its disk, so a node that has not stored one yet replies after the
+   * sync.
    */
   #answerHeartbeat(heartbeat: Heartbeat, readRound: number): void {
     const reply: HeartbeatReply = {
@@ -511,7 +525,10 @@ class Raft implements RaftCore {
     else if (message.kind === "vote") this.#election.answer(message, false);
   }
 
-  /** Whether the term or the vote must be written. A node that forgot them in a crash could vote twice in one term. */
+  /**
+   * Whether the term or the vote must be written. A node that forgot them in a crash could vote twice in one
+   * term.
+   */
   #voteIsNew(): boolean {
     return this.term !== this.#written.term || this.#election.votedFor !== this.#written.votedFor;
   }

@@ -54,9 +54,9 @@ export interface RaftConfig {
   readonly heartbeatTicks: number;
   /** A follower campaigns after hearing no leader for this many ticks, up to twice as many at random. */
   readonly electionTicks: number;
-  /** Most bytes of entries in one append. */
+  /** The maximum number of bytes of entries in one append. */
   readonly appendBytesMax: number;
-  /** Most appends in flight to one follower, and most bytes of them. */
+  /** The maximum number of appends in flight to one follower, and of bytes of them. */
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
   /**
@@ -72,8 +72,8 @@ export interface RaftConfig {
    */
   readonly floor?: LogFloor;
   /**
-   * Whether a committed joint configuration may end: data that the owner replicates among the same nodes by itself may still
-   * need the outgoing voters. Asked at each tick. Default: always.
+   * Whether a committed joint configuration may end: data that the owner replicates among the same nodes by
+   * itself may still need the outgoing voters. Asked at each tick. Default: always.
    */
   readonly mayLeaveJoint?: () => boolean;
   /** A random integer in [0, bound). */
@@ -234,8 +234,8 @@ export interface RaftCore {
   /** Whether `propose` would succeed. */
   readonly acceptsProposals: boolean;
   /**
-   * The messages that prove to the group that this member is alive, for an owner that is too busy to tick and to take an Output. They may
-   * be sent at once.
+   * The messages that prove to the group that this member is alive, for an owner that is too busy to tick and
+   * to take an Output. They may be sent at once.
    */
   keepAlive(): readonly RaftMessage[];
   /**
@@ -244,7 +244,10 @@ export interface RaftCore {
    * has another voter campaign.
    */
   changeMembers(members: Members): LogIndex | MembershipRefusal;
-  /** Whether the log has all that those of earlier replicas on this node had. Until then its latest members may be outdated ones. */
+  /**
+   * Whether the log has all that those of earlier replicas on this node had. Until then its latest members
+   * may be outdated ones.
+   */
   readonly hasFormerLog: boolean;
   /**
    * On a leader: whether `node` may become or stay a voter: it is this node, or a member that responds and
@@ -266,8 +269,9 @@ export interface RaftCore {
   /** Campaigns now. At creation of a group, the preferred leader does. */
   campaign(): void;
   /**
-   * Makes `leader` the leader of the current term without an election. Only for a new group that was split off a group which `leader` leads
-   * in this term. No member of the new group can campaign in this term, so the term still has one leader.
+   * Makes `leader` the leader of the current term without an election. Only for a new group that was split
+   * off a group which `leader` leads in this term. No member of the new group can campaign in this term, so
+   * the term still has one leader.
    */
   inheritLeader(leader: NodeId): void;
   /**
@@ -276,9 +280,10 @@ export interface RaftCore {
    */
   transferLeadership(to: NodeId): void;
   /**
-   * Continues the group from this replica alone, because the other voters are lost for good: this node becomes the only member and
-   * leads, and all entries in its log count as committed. Not part of Raft: only safe if the lost voters can never return, and if no
-   * other replica has a newer log. The entry that says so gets an index after `index`.
+   * Continues the group from this replica alone, because the other voters are lost for good: this node
+   * becomes the only member and leads, and all entries in its log count as committed. Not part of Raft: only
+   * safe if the lost voters can never return, and if no other replica has a newer log. The entry that says so
+   * gets an index after `index`.
    */
   continueAlone(index: LogIndex): void;
   /**
@@ -287,7 +292,10 @@ export interface RaftCore {
    * hears the leader refuses (PreVote, thesis §9.6), so a single broken link deposes no leader.
    */
   unreachable(node: NodeId): void;
-  /** `node` returns with another data directory, which may lack acknowledged entries. A leader probes its log again. */
+  /**
+   * `node` returns with another data directory, which may lack acknowledged entries. A leader probes its log
+   * again.
+   */
   forgetProgress(node: NodeId): void;
 
   /** A leader's snapshot arrived whole. If it is needed, the next Output says to install it. */

@@ -20,7 +20,10 @@ export function validate(command: Command, args: Arguments): string | undefined 
   return `ERR an argument has ${longest} bytes, at most ${VALUE_BYTES_MAX} are allowed`;
 }
 
-/** Whether MULTI may queue the command. `database`: the name of the connection's keyspace, "0" for the default one. */
+/**
+ * Whether MULTI may queue the command. `database`: the name of the connection's keyspace, "0" for the default
+ * one.
+ */
 export function isAllowedInMulti(
   { row, isTransactional }: Command,
   args: Arguments,

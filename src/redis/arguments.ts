@@ -1,4 +1,7 @@
-/** The arguments of a Redis command: how many and which are keys, and how options and numbers are read from them. */
+/**
+ * The arguments of a Redis command: how many and which are keys, and how options and numbers are read from
+ * them.
+ */
 
 import { parseInt64 } from "../data/integer.ts";
 import { fromUtf8, nameOfBytes } from "../lib/bytes.ts";
@@ -7,7 +10,10 @@ import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 /** The command's name first. Views of received bytes: nothing may write to them. */
 export type Arguments = readonly Uint8Array[];
 
-/** Whether `args` has as many arguments as `arity` asks for: `n` is exactly n with the name, `-n` is at least n. */
+/**
+ * Whether `args` has as many arguments as `arity` asks for: `n` is exactly n with the name, `-n` is at least
+ * n.
+ */
 export function hasArity(args: Arguments, arity: number): boolean {
   return arity >= 0 ? args.length === arity : args.length >= -arity;
 }
@@ -23,7 +29,9 @@ export function optionName(bytes: Uint8Array): string {
   return name;
 }
 
-/** An argument as Redis shows it in an error: the first `length` bytes up to a zero, which ends a string in C. */
+/**
+ * An argument as Redis shows it in an error: the first `length` bytes up to a zero, which ends a string in C.
+ */
 export function shownText(bytes: Uint8Array, length = 128): string {
   const zero = bytes.indexOf(0);
   return fromUtf8(bytes.subarray(0, Math.min(length, zero < 0 ? bytes.length : zero)));
@@ -46,7 +54,10 @@ const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITY = /^[+-]?inf(inity)?$/i;
 
-/** Parses a double as Redis does. `undefined`: the text is not a number, has spaces, or is beyond the range of the type. */
+/**
+ * Parses a double as Redis does. `undefined`: the text is not a number, has spaces, or is beyond the range of
+ * the type.
+ */
 export function parseDouble(bytes: Uint8Array): number | undefined {
   const text = nameOfBytes(bytes);
   if (DECIMAL.test(text)) {

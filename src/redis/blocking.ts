@@ -5,19 +5,27 @@ import type { Transaction } from "../data/transaction.ts";
 import { type Arguments, parseDouble } from "./arguments.ts";
 import { CommandError } from "./errors.ts";
 
-/** What a command that has found nothing waits for. The client's node repeats the command when one of the keys may be ready. */
+/**
+ * What a command that has found nothing waits for. The client's node repeats the command when one of the keys
+ * may be ready.
+ */
 export interface Wait {
   readonly keys: readonly Uint8Array[];
   /** 0: no limit. */
   readonly timeoutMs: number;
   /** The command to repeat, if it differs from the original. XREAD replaces `$` with an id. */
   readonly args?: Arguments;
-  /** For a command that takes what it finds. Without it, every committed change of a key repeats the command. */
+  /**
+   * For a command that takes what it finds. Without it, every committed change of a key repeats the command.
+   */
   readonly consumer?: Consumer;
 }
 
 export interface Consumer {
-  /** The waiters of a key with the same queue compete for its elements, and are served in the order of their arrival. */
+  /**
+   * The waiters of a key with the same queue compete for its elements, and are served in the order of their
+   * arrival.
+   */
   readonly queue: string;
   /** Whether the command would no longer block on this key. Must not write or throw. */
   isReady(transaction: Transaction, key: Uint8Array): boolean;
@@ -46,7 +54,10 @@ export function parseTimeout(argument: Uint8Array): number {
   return Math.abs(timeoutMs);
 }
 
-/** The first key that holds a list or sorted set. If there is none, the client waits for one, unless `timeoutMs` is `undefined`. */
+/**
+ * The first key that holds a list or sorted set. If there is none, the client waits for one, unless
+ * `timeoutMs` is `undefined`.
+ */
 export function firstReadyKey(
   transaction: Transaction,
   keys: readonly Uint8Array[],

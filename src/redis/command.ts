@@ -1,7 +1,8 @@
 /**
- * How a Redis command is declared. The server checks, orders and documents a command by its row. A command has one of three forms: it
- * executes on a transaction (`execute`), translates to native requests (`translate`), or serves the connection (`run`, which the server's
- * rows add). `docs/internals/adding-a-feature.md` explains how to add one.
+ * How a Redis command is declared. The server checks, orders and documents a command by its row. A command
+ * has one of three forms: it executes on a transaction (`execute`), translates to native requests
+ * (`translate`), or serves the connection (`run`, which the server's rows add).
+ * `docs/internals/adding-a-feature.md` explains how to add one.
  */
 
 import type { FeatureName } from "../../protocol/features.ts";
@@ -33,19 +34,28 @@ export interface CommandRow {
   /** What a user needs for the keys, where it depends on the other arguments. */
   readonly keyUse?: (args: Arguments) => KeyUse;
   /**
-   * Waits until all earlier commands are answered, and later ones wait for it: it changes how the connection works, or reads
-   * keys that it does not name.
+   * Waits until all earlier commands are answered, and later ones wait for it: it changes how the connection
+   * works, or reads keys that it does not name.
    */
   readonly isBarrier?: true;
   /** Waits until all earlier writes are done, whatever their keys. */
   readonly followsWrites?: true;
   /** Flagged `write`, but with some arguments it only reads, or reads and then sends a write. */
   readonly alsoReads?: true;
-  /** Group in Redis' documentation; `flotilla` for commands that Redis does not have. The command table has the default. */
+  /**
+   * Group in Redis' documentation; `flotilla` for commands that Redis does not have. The command table has
+   * the default.
+   */
   readonly group?: string;
-  /** ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`. The command table has the default. */
+  /**
+   * ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`. The command
+   * table has the default.
+   */
   readonly categories?: readonly CommandCategory[];
-  /** Redis' command tips. Cluster clients learn from them how to split a command, and how to merge the replies. */
+  /**
+   * Redis' command tips. Cluster clients learn from them how to split a command, and how to merge the
+   * replies.
+   */
   readonly tips?: readonly string[];
   /** One sentence for COMMAND DOCS and HELP. */
   readonly summary: string;
@@ -55,15 +65,18 @@ export interface CommandRow {
   /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
   /**
-   * For a command that must work in leaderless keyspaces or across groups. If the row also has `execute`, this function serves only
-   * keyspaces that hold nothing but strings.
+   * For a command that must work in leaderless keyspaces or across groups. If the row also has `execute`,
+   * this function serves only keyspaces that hold nothing but strings.
    */
   readonly translate?: Translate;
   /** For a command with `translate` whose native requests cannot express some options. */
   readonly variant?: Variant;
   /** For a command with the flag `blocking` that blocks only with certain arguments. */
   readonly mayBlock?: (args: Arguments) => boolean;
-  /** For a command on many elements of one collection: where they begin, and how many arguments each has. See `prefetchElements`. */
+  /**
+   * For a command on many elements of one collection: where they begin, and how many arguments each has. See
+   * `prefetchElements`.
+   */
   readonly elements?: (args: Arguments) => readonly [first: number, width: number];
   /** Counts as a use of its keys for eviction, although it reads no value. */
   readonly touchesKeys?: true;
@@ -71,22 +84,34 @@ export interface CommandRow {
   readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */
   readonly runsInTransaction?: true;
-  /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
+  /**
+   * MULTI refuses the command until the cluster has this feature, because an older leader could not execute
+   * it.
+   */
   readonly feature?: FeatureName;
-  /** The same for options that are newer than the command. It may throw `CommandError`: every version refuses invalid arguments. */
+  /**
+   * The same for options that are newer than the command. It may throw `CommandError`: every version refuses
+   * invalid arguments.
+   */
   readonly featureFor?: (args: Arguments) => FeatureName | undefined;
-  /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
+  /**
+   * For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's
+   * keyspace.
+   */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
 }
 
-/** With arguments that match, a command behaves as if its row had this `execute` and `feature`, and no `translate`. */
+/**
+ * With arguments that match, a command behaves as if its row had this `execute` and `feature`, and no
+ * `translate`.
+ */
 export interface Variant extends Required<Pick<CommandRow, "execute" | "feature">> {
   readonly matches: (args: Arguments) => boolean;
 }
 
 /**
- * Writes exactly one reply, or throws `CommandError` before its first write to the transaction. Arity, sizes and permissions were
- * checked. The arguments are never reused, so the transaction may keep them.
+ * Writes exactly one reply, or throws `CommandError` before its first write to the transaction. Arity, sizes
+ * and permissions were checked. The arguments are never reused, so the transaction may keep them.
  */
 export type Execute = (
   transaction: Transaction,
@@ -97,9 +122,9 @@ export type Execute = (
 ) => Resumable | void;
 
 /**
- * A command whose work depends on the size of its keys is a generator that yields after each element. A long read pauses there while other
- * clients are served, and continues on a snapshot. Every other command runs to its end. A command must not throw `CommandError` after it
- * has yielded.
+ * A command whose work depends on the size of its keys is a generator that yields after each element. A long
+ * read pauses there while other clients are served, and continues on a snapshot. Every other command runs to
+ * its end. A command must not throw `CommandError` after it has yielded.
  */
 export type Resumable = Generator<void, void>;
 
@@ -150,12 +175,12 @@ export const CATEGORIES = [
 export type CommandCategory = (typeof CATEGORIES)[number];
 
 /**
- * What a command does to data, and so which earlier commands of its connection it waits for. Redis handles the commands of a
- * connection one by one, and clients rely on it: a GET after a SET of the same key returns the new value. Here several
- * commands are in flight at once. So a read waits for writes of its keys, and a write for reads of its keys. `updateKeys` may do
- * either and waits for both. `readAll` may read any key, `none` touches no data. `afterWrites` tells others of earlier writes, and waits
- * for all of them. A `barrier` waits for all earlier commands, and
- * all later ones wait for it.
+ * What a command does to data, and so which earlier commands of its connection it waits for. Redis handles
+ * the commands of a connection one by one, and clients rely on it: a GET after a SET of the same key returns
+ * the new value. Here several commands are in flight at once. So a read waits for writes of its keys, and a
+ * write for reads of its keys. `updateKeys` may do either and waits for both. `readAll` may read any key,
+ * `none` touches no data. `afterWrites` tells others of earlier writes, and waits for all of them. A
+ * `barrier` waits for all earlier commands, and all later ones wait for it.
  *
  * The connection's `Scheduler` decides whether two writes of one key may be in flight together.
  */
@@ -177,7 +202,9 @@ export interface Command {
   readonly usedKeys: readonly { readonly spec: KeySpec; readonly use: KeyUse }[];
   /** `false`: the only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
-  /** Outside of MULTI and scripts, the command need not be atomic across shards. So it does not pin a group. */
+  /**
+   * Outside of MULTI and scripts, the command need not be atomic across shards. So it does not pin a group.
+   */
   readonly isDivisible: boolean;
   readonly isRead: boolean;
   /** Includes scripts that may write. */
@@ -239,7 +266,10 @@ export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[]
   return keys;
 }
 
-/** Whether the command replaces or deletes the keys of `spec`, or only asks about them, without reading their values. */
+/**
+ * Whether the command replaces or deletes the keys of `spec`, or only asks about them, without reading their
+ * values.
+ */
 export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args: Arguments): boolean {
   const use = row.keyUse?.(args) ?? useOf(spec);
   if (use === "read" || use === "both") return false;

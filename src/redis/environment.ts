@@ -12,7 +12,10 @@ import type { Scope } from "./translation.ts";
 /** What a command can use besides its transaction. Few commands need it. */
 export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & { readonly features: Features; info(sections: Arguments): string };
-  /** The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level 3. */
+  /**
+   * The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level
+   * 3.
+   */
   readonly database: string | undefined;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;
@@ -20,7 +23,10 @@ export interface Environment extends Scope, Blocking {
   mayReadAllKeys(): boolean;
   /** Whether the user may run a command. `undefined`: there is no such command. */
   mayRun(args: Arguments): boolean | undefined;
-  /** For the rest of the step, no key or field has expired, and an error of any command rolls back the whole step. */
+  /**
+   * For the rest of the step, no key or field has expired, and an error of any command rolls back the whole
+   * step.
+   */
   beginImport(): void;
   readonly isImport: boolean;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */

@@ -40,14 +40,20 @@ export const NO_DATABASE = "ERR DB index is out of range";
 export const SAME_OBJECTS = "ERR source and destination objects are the same";
 export const SYNTAX_ERROR = "ERR syntax error";
 export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
-/** While the node does not know the shards yet, because it has just started or joined. Clients wait and try again. */
+/**
+ * While the node does not know the shards yet, because it has just started or joined. Clients wait and try
+ * again.
+ */
 export const LOADING = "LOADING Redis is loading the dataset in memory";
 export const OTHER_SHARD = `${CROSS_SLOT}; keys of several shards need feature level 4 and --redirect forward. Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
 export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const NO_SUCH_KEY = "ERR no such key";
 export const OVERFLOW = "ERR increment or decrement would overflow";
 
-/** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */
+/**
+ * The error line, without its `-`, for a response that is an error, or of a kind that the command did not
+ * expect.
+ */
 export function errorText(response: ClientResponse): string {
   if (response.kind !== "error") return `ERR the node responded with an unexpected ${response.kind}`;
   const { error, message } = errorForClients(response);
@@ -60,8 +66,8 @@ export function errorText(response: ClientResponse): string {
 }
 
 /**
- * The error line for one failed write of a command whose other writes may have been applied. The codes of retryable errors promise that
- * nothing was done, so TIMEOUT replaces them.
+ * The error line for one failed write of a command whose other writes may have been applied. The codes of
+ * retryable errors promise that nothing was done, so TIMEOUT replaces them.
  */
 export function partialWriteText(response: ClientResponse): string {
   if (response.kind !== "error" || !ERRORS[response.error].retryable) return errorText(response);

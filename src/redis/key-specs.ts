@@ -7,12 +7,21 @@ export interface KeySpec {
   readonly first: number;
   /** The keys begin after this word, such as STREAMS in XREAD. */
   readonly keyword?: string;
-  /** The last key, counted from the first; -1 is the last argument. `counted`: the number of keys precedes them. */
+  /**
+   * The last key, counted from the first; -1 is the last argument. `counted`: the number of keys precedes
+   * them.
+   */
   readonly last: number | "counted";
   readonly step: number;
-  /** With `last` -1: only one in `limit` of the remaining arguments is a key. XREAD has 2, since an id follows for each key. */
+  /**
+   * With `last` -1: only one in `limit` of the remaining arguments is a key. XREAD has 2, since an id follows
+   * for each key.
+   */
   readonly limit?: number;
-  /** Returns the index of a key that only the command's options can reveal, if there is one. The other fields then only describe it. */
+  /**
+   * Returns the index of a key that only the command's options can reveal, if there is one. The other fields
+   * then only describe it.
+   */
   readonly locate?: (args: Arguments) => number | undefined;
   /** `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
   readonly flags: readonly string[];
@@ -41,7 +50,10 @@ export function isMovable({ keyword, last, limit, locate }: KeySpec): boolean {
   return keyword !== undefined || locate !== undefined || last === "counted" || limit !== undefined;
 }
 
-/** Appends the keys to `keys`. Finds none without the keyword or with an invalid count, which the command itself must reject. */
+/**
+ * Appends the keys to `keys`. Finds none without the keyword or with an invalid count, which the command
+ * itself must reject.
+ */
 export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []): Uint8Array[] {
   const { keyword, last, step, limit, locate } = spec;
   if (locate !== undefined) {
@@ -65,7 +77,10 @@ export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []
   return keys;
 }
 
-/** The index of the value of the last option `name` from `first` on. `valueCounts`: the options whose values could be mistaken for it. */
+/**
+ * The index of the value of the last option `name` from `first` on. `valueCounts`: the options whose values
+ * could be mistaken for it.
+ */
 export function lastOptionValue(
   args: Arguments,
   first: number,

@@ -2,8 +2,9 @@ import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import { parseDouble } from "./arguments.ts";
 
 /**
- * Like `parseDouble`, but the text may be empty, begin with spaces or end at a zero byte, as the bounds of scores and the weights of SORT
- * may. With `saturates`, a number beyond the range of a double becomes infinity or 0.
+ * Like `parseDouble`, but the text may be empty, begin with spaces or end at a zero byte, as the bounds of
+ * scores and the weights of SORT may. With `saturates`, a number beyond the range of a double becomes
+ * infinity or 0.
  */
 export function parseLenientDouble(bytes: Uint8Array, saturates: boolean): number | undefined {
   const strict = parseDouble(bytes);

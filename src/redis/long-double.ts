@@ -1,6 +1,7 @@
 /**
- * The floating point numbers of INCRBYFLOAT. Redis adds `long double`s, which have 64 binary digits on x86, and prints 17 decimals. A
- * JavaScript number has 53 digits: 0.1 + 0.2 would be 0.30000000000000004 instead of 0.3.
+ * The floating point numbers of INCRBYFLOAT. Redis adds `long double`s, which have 64 binary digits on x86,
+ * and prints 17 decimals. A JavaScript number has 53 digits: 0.1 + 0.2 would be 0.30000000000000004 instead
+ * of 0.3.
  */
 
 /** `digits` times two to the power of `exponent`, or an infinity. `digits` has at most 64 binary digits. */

@@ -24,7 +24,10 @@ export const SHAPE = {
 } as const;
 export type Shape = (typeof SHAPE)[keyof typeof SHAPE];
 
-/** Writes `response` in `shape`. An error, or a response of another kind than `shape` takes, is written as an error. */
+/**
+ * Writes `response` in `shape`. An error, or a response of another kind than `shape` takes, is written as an
+ * error.
+ */
 export function writeResponse(reply: Reply, shape: Shape, response: ClientResponse): void {
   switch (shape) {
     case SHAPE.okOrNull:

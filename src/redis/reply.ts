@@ -1,4 +1,7 @@
-/** Where a command writes its reply. `RespWriter` writes RESP for a client, and `LuaReply` builds a Lua value for a script. */
+/**
+ * Where a command writes its reply. `RespWriter` writes RESP for a client, and `LuaReply` builds a Lua value
+ * for a script.
+ */
 export interface Reply {
   readonly protocolVersion: 2 | 3;
   simple(text: string): void;
@@ -20,7 +23,10 @@ export interface Reply {
   mapHeader(count: number): void;
 }
 
-/** A list of byte strings, in which `undefined` is a missing value. The reader asks for each item once, in order. */
+/**
+ * A list of byte strings, in which `undefined` is a missing value. The reader asks for each item once, in
+ * order.
+ */
 export interface ListItems {
   readonly length: number;
   at(index: number): Uint8Array | undefined;

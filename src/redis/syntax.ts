@@ -1,5 +1,6 @@
 /**
- * The arguments of a command, declared as Redis' documentation prints them, and read into the form that COMMAND DOCS has.
+ * The arguments of a command, declared as Redis' documentation prints them, and read into the form that
+ * COMMAND DOCS has.
  *
  * | notation | meaning |
  * |---|---|
@@ -29,8 +30,8 @@ export interface Argument {
 }
 
 /**
- * Reads `syntax`. A wrong notation is a mistake in the command table, and so an assertion. `keySpecs`: how many the command has; the last
- * keys share the last one.
+ * Reads `syntax`. A wrong notation is a mistake in the command table, and so an assertion. `keySpecs`: how
+ * many the command has; the last keys share the last one.
  */
 export function parseSyntax(syntax: string, keySpecs = Number.POSITIVE_INFINITY): readonly Argument[] {
   const tokens = syntax.match(/\+?\.\.\.|[[\]()|]|[^\s[\]()|]+/g) ?? [];

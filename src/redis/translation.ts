@@ -1,6 +1,6 @@
 /**
- * A command as native requests. A connection sends them to any shards or to a leaderless keyspace. In MULTI, a pipeline or a script, the
- * same requests execute on the transaction.
+ * A command as native requests. A connection sends them to any shards or to a leaderless keyspace. In MULTI,
+ * a pipeline or a script, the same requests execute on the transaction.
  */
 import type { Count } from "../../protocol/client/count-messages.ts";
 import type { ShardId } from "../../protocol/ids.ts";
@@ -26,11 +26,16 @@ export interface SingleRequest {
   readonly shape: Shape;
 }
 
-/** Ends when no request is in flight and `next` has none, or at the first error. Atomic only in a transaction. */
+/**
+ * Ends when no request is in flight and `next` has none, or at the first error. Atomic only in a transaction.
+ */
 export interface RequestSeries {
   /** `undefined`: there is nothing to send before the next response. */
   next(): NativeRequest | undefined;
-  /** Takes the borrowed response to the request with this index, never an error. Returns the bytes that it adds to the reply. */
+  /**
+   * Takes the borrowed response to the request with this index, never an error. Returns the bytes that it
+   * adds to the reply.
+   */
   collect(index: number, response: ClientResponse): number;
   /** Valid after the last response. A connection writes a long list in steps. */
   readonly reply: ListItems | WriteReply;
@@ -51,11 +56,17 @@ export interface Scope {
   readonly work: Work;
   /** In ascending order. */
   shards(): readonly ShardId[];
-  /** The shards that SCAN, KEYS and DBSIZE cover. A cluster client asks every node, so it gets those that this node leads. */
+  /**
+   * The shards that SCAN, KEYS and DBSIZE cover. A cluster client asks every node, so it gets those that this
+   * node leads.
+   */
   listedShards(): readonly ShardId[];
   /** Whether one scan of all shards covers exactly the listed ones, and saves a round trip for each. */
   prefersMergedScans(): boolean;
-  /** The listed shards, in ranges within one group each, if their leaders can count keys. A transaction has to scan. */
+  /**
+   * The listed shards, in ranges within one group each, if their leaders can count keys. A transaction has to
+   * scan.
+   */
   countedRanges?(): readonly ShardRange[] | undefined;
   shardOf(key: Uint8Array): ShardId;
 }

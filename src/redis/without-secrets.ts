@@ -1,6 +1,6 @@
 /**
- * Removes passwords from the arguments that errors, SLOWLOG and MONITOR repeat. A command may be unknown, mistyped or wrongly quoted, so a
- * password is recognized by the words before it and not by its position.
+ * Removes passwords from the arguments that errors, SLOWLOG and MONITOR repeat. A command may be unknown,
+ * mistyped or wrongly quoted, so a password is recognized by the words before it and not by its position.
  */
 
 import { nameOfBytes, utf8 } from "../lib/bytes.ts";

@@ -2,8 +2,8 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * Tells the replicas that need ticks from those at rest. A node can hold a thousand quiescent groups: ticking all of
- * them twenty times a second would cost more than serving requests.
+ * Tells the replicas that need ticks from those at rest. A node can hold a thousand quiescent groups: ticking
+ * all of them twenty times a second would cost more than serving requests.
  */
 export class ActiveReplicas implements Iterable<Replica> {
   readonly #active = new Set<Replica>();

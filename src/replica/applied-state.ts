@@ -11,7 +11,10 @@ import type { Proposal } from "./write/proposals.ts";
 
 type Dependencies = Pick<ReplicaDependencies, "group" | "buffers" | "machine" | "space">;
 
-/** The state of a replica after the entries that it has applied: its state machine, its members, and the log time. */
+/**
+ * The state of a replica after the entries that it has applied: its state machine, its members, and the log
+ * time.
+ */
 export class AppliedState {
   readonly #deps: Dependencies;
   #index: LogIndex;
@@ -57,7 +60,10 @@ export class AppliedState {
     return this.#membership;
   }
 
-  /** Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. `commands`: if they are decoded already. */
+  /**
+   * Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. `commands`: if
+   * they are decoded already.
+   */
   apply(entry: Entry, proposal: Proposal | undefined, nowMs: number, commands?: readonly LogCommand[]): void {
     const { group, buffers, machine } = this.#deps;
     if (entry.index !== this.#index + 1) {
@@ -66,8 +72,8 @@ export class AppliedState {
     if (entry.kind === "commands") {
       const { reader } = buffers;
       reader.open(entry.data, commands);
-      // A new leader's clock may be behind, and it may have stamped entries before it had applied the old leader's
-      // last ones.
+      // A new leader's clock may be behind, and it may have stamped entries before it had applied the old
+      // leader's last ones.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
       reader.timeMs = this.#logTimeMs;
       if (reader.replicatedIndex > this.#replicatedIndex) this.#replicatedIndex = reader.replicatedIndex;

@@ -1,6 +1,6 @@
 /**
- * The meta of a group: its state outside of its keys. The engine stores it with every table, so data and applied
- * index become durable together.
+ * The meta of a group: its state outside of its keys. The engine stores it with every table, so data and
+ * applied index become durable together.
  */
 
 import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
@@ -35,7 +35,10 @@ export interface GroupMeta {
   readonly bank: Bank;
   /** The members by the last applied config entry. */
   readonly membership: Membership;
-  /** The last entry of the last installed snapshot, or the entry after which the log of the group began; 0: none. */
+  /**
+   * The last entry of the last installed snapshot, or the entry after which the log of the group began; 0:
+   * none.
+   */
   readonly base: { readonly index: LogIndex; readonly term: Term };
 }
 

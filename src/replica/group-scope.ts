@@ -43,9 +43,15 @@ const SEVERAL_SHARDS = errorResponse(
   "CROSS_SHARD",
   "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
 );
-/** A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first ones are ordinary errors. */
+/**
+ * A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first
+ * ones are ordinary errors.
+ */
 const OBSTACLES_MAX = 100;
-/** A script that has caught this many misses waits for the disk for the rest of its run, because it may repeat a command until it succeeds. */
+/**
+ * A script that has caught this many misses waits for the disk for the rest of its run, because it may repeat
+ * a command until it succeeds.
+ */
 const MISSES_MAX = 1024;
 const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 

@@ -12,9 +12,9 @@ const TRANSFERS_MAX = 4;
 export type LeaderPreference = (group: GroupId) => readonly NodeId[];
 
 /**
- * Spreads leaders over the nodes. Every group prefers one of its voters: the first that the cluster's preference
- * names, or one by the group's number. The preferred voter campaigns first in a new group. If another node leads, it
- * hands over once the preferred voter is connected and has the whole log.
+ * Spreads leaders over the nodes. Every group prefers one of its voters: the first that the cluster's
+ * preference names, or one by the group's number. The preferred voter campaigns first in a new group. If
+ * another node leads, it hands over once the preferred voter is connected and has the whole log.
  *
  * Nodes that decline to lead, because their disk is slow or they are stopping, are given no leadership.
  */
@@ -68,14 +68,16 @@ export class LeaderBalancer {
   }
 
   /**
-   * An operator moved the group's leadership here: it stays for a while, or until the preferred member disconnects.
+   * An operator moved the group's leadership here: it stays for a while, or until the preferred member
+   * disconnects.
    */
   hold(replica: Replica, nowMs: number): void {
     this.#held.set(replica, nowMs + HELD_MS);
   }
 
   /**
-   * New groups that should campaign now: those that prefer this node and have found no leader. Each is returned once.
+   * New groups that should campaign now: those that prefer this node and have found no leader. Each is
+   * returned once.
    */
   toCampaign(nowMs: number): readonly Replica[] {
     if (this.#young.size === 0) return [];
@@ -108,8 +110,8 @@ export class LeaderBalancer {
   }
 
   /**
-   * A member that can take over the group at once; `undefined`: this node does not lead it, or no member can. Returns
-   * the same member each time it is asked: the one that was told first may be campaigning already.
+   * A member that can take over the group at once; `undefined`: this node does not lead it, or no member can.
+   * Returns the same member each time it is asked: the one that was told first may be campaigning already.
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;
@@ -117,7 +119,9 @@ export class LeaderBalancer {
     return able[replica.group % able.length];
   }
 
-  /** The time from which on a majority of the group, this node included, has been connected for `settleMs`. */
+  /**
+   * The time from which on a majority of the group, this node included, has been connected for `settleMs`.
+   */
   #dueMs(replica: Replica, addedMs: number): number {
     const { voters } = replica.members;
     if (voters.length <= 1) return addedMs;

@@ -33,7 +33,10 @@ export class MemberChanges {
     if (this.#core.role !== "leader") this.#yieldingTicks = 0;
   }
 
-  /** On a leader: takes the next step towards the desired members, unless a change is in progress. Returns whether steps remain. */
+  /**
+   * On a leader: takes the next step towards the desired members, unless a change is in progress. Returns
+   * whether steps remain.
+   */
   step(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     const members = this.#core.membership.configuration;
     const isReached =
@@ -50,7 +53,10 @@ export class MemberChanges {
     return true;
   }
 
-  /** On a leader: the members, if they are applied and no change is in progress. The cluster deletes the replicas of all other nodes. */
+  /**
+   * On a leader: the members, if they are applied and no change is in progress. The cluster deletes the
+   * replicas of all other nodes.
+   */
   committed(appliedIndex: LogIndex): CommittedMembers | undefined {
     const { role, term, commitIndex, membership } = this.#core;
     const { index, configuration } = membership;
@@ -61,8 +67,9 @@ export class MemberChanges {
   }
 
   /**
-   * Whether committed members that exclude this node are final. A later change in this replica's log may have added the node again. That
-   * change counts, unless it is uncommitted and of an older term than the leader that reported the members: then it will never commit.
+   * Whether committed members that exclude this node are final. A later change in this replica's log may have
+   * added the node again. That change counts, unless it is uncommitted and of an older term than the leader
+   * that reported the members: then it will never commit.
    */
   isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
     const { index } = this.#core.membership;
@@ -72,8 +79,9 @@ export class MemberChanges {
   }
 
   /**
-   * A leader that will lose its vote transfers leadership to a remaining voter, because only that voter can tell whether it reaches a
-   * majority without this node. If no voter takes over in time, this node changes the members itself.
+   * A leader that will lose its vote transfers leadership to a remaining voter, because only that voter can
+   * tell whether it reaches a majority without this node. If no voter takes over in time, this node changes
+   * the members itself.
    */
   #yieldsTo(voters: readonly NodeId[], declining: ReadonlySet<NodeId> | undefined): boolean {
     const to = voters.includes(this.#deps.self)

@@ -24,7 +24,10 @@ export interface ReplicaDependencies {
   readonly group: GroupId;
   /** Its `wallMs` is the time of the log's entries. All members should agree on it. */
   readonly clock: Pick<Clock, "nowMs" | "wallMs">;
-  /** Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are off. */
+  /**
+   * Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are
+   * off.
+   */
   readonly pauses?: Pick<PauseDetector, "check"> | undefined;
   readonly logStore: LogStore;
   /** Without it, all reads wait for the disk. */
@@ -65,7 +68,10 @@ export interface ReplicaDependencies {
 export interface ReplicaLimits {
   /** An entry ends after the write with which it reaches this size. */
   readonly entryBytesMax: number;
-  /** Most writes of a replica, and most reads for each of its shards, that may wait at the same time. */
+  /**
+   * The maximum number of writes of a replica, and of reads for each of its shards, that may wait at the same
+   * time.
+   */
   readonly waitingRequestsMax: number;
   /** This long after it was deposed, a leader answers the writes in its log with an unknown outcome. */
   readonly electionTicks: number;

@@ -1,21 +1,23 @@
 /**
  * All replicas on this node, and the loop that drives them.
  *
- * Whatever happens to a replica during a turn of the event loop (a request, a message, a tick, the end of a flush) only
- * marks it as awake. At the end of the turn `#endTurn` drives all awake replicas together:
+ * Whatever happens to a replica during a turn of the event loop (a request, a message, a tick, the end of a
+ * flush) only marks it as awake. At the end of the turn `#endTurn` drives all awake replicas together:
  *
  *  1. each executes and proposes its writes, appends to the log store and queues its messages;
  *  2. messages leave in one frame per peer, and the log is flushed with one write and one fdatasync
  *     (`log/log-flusher.ts`);
  *  3. meanwhile committed entries are applied, in one batch to the engine;
- *  4. reads that are ready are answered. Scans and long values wait in line, and each turn answers a few of them.
+ *  4. reads that are ready are answered. Scans and long values wait in line, and each turn answers a few of
+ *     them.
  *
- * So a busy node does more per system call, and an idle one does nothing. Ticks drive elections and timeouts; quiescent
- * replicas get none (`active-replicas.ts`). About once a second the host compacts logs, moves groups towards the
- * members that the cluster has decided, and moves leaders to the nodes that should lead (`leader-balancer.ts`).
+ * So a busy node does more per system call, and an idle one does nothing. Ticks drive elections and timeouts;
+ * quiescent replicas get none (`active-replicas.ts`). About once a second the host compacts logs, moves
+ * groups towards the members that the cluster has decided, and moves leaders to the nodes that should lead
+ * (`leader-balancer.ts`).
  *
- * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster` does. It
- * does not route requests to replicas: `src/routing` does.
+ * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster`
+ * does. It does not route requests to replicas: `src/routing` does.
  */
 
 import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
@@ -64,7 +66,10 @@ export interface HostDependencies {
   readonly leaderPreference: LeaderPreference;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
-  /** Whether the clock can be trusted for the timestamps of new entries. If not, writes wait, which takes at most a second. */
+  /**
+   * Whether the clock can be trusted for the timestamps of new entries. If not, writes wait, which takes at
+   * most a second.
+   */
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
@@ -75,7 +80,10 @@ export interface HostDependencies {
   readonly logStore: LogStore;
   readonly seals: SealTracker;
   readonly stats: RequestStats;
-  /** The log keeps entries for watchers and for members that lag, up to this size. Beyond it members get a snapshot. */
+  /**
+   * The log keeps entries for watchers and for members that lag, up to this size. Beyond it members get a
+   * snapshot.
+   */
   readonly logBytesMax: number;
   /** How long the log keeps applied entries for watchers. */
   readonly historyMs: number;
@@ -91,15 +99,18 @@ export interface HostDependencies {
   readonly onMaintenance: () => void;
 }
 
-/** The limit, in bytes, of the log entries of all replicas that wait in memory for the flush in progress to end. */
+/**
+ * The limit, in bytes, of the log entries of all replicas that wait in memory for the flush in progress to
+ * end.
+ */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 /** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /**
- * When long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its quiescent replicas. That is well
- * within an election timeout.
+ * When long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its
+ * quiescent replicas. That is well within an election timeout.
  */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */
@@ -209,16 +220,20 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
-    // A flush may write the start of the replica's log before the replica's first turn. The replica must learn of that flush, or it would
-    // hold its votes back until the next one.
+    // A flush may write the start of the replica's log before the replica's first turn. The replica must
+    // learn of that flush, or it would hold its votes back until the next one.
     this.#flusher.advanced(replica);
-    // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as expired.
+    // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as
+    // expired.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
     this.wake(replica);
   }
 
-  /** Whether no replica on this node has one of the shards, or would have it after a crash, and nothing is left of a removed one. */
+  /**
+   * Whether no replica on this node has one of the shards, or would have it after a crash, and nothing is
+   * left of a removed one.
+   */
   canTake(shards: ShardRange): boolean {
     for (let shard: number = shards.first; shard < shards.end; shard++) {
       const replica = this.#byShard[shard];
@@ -228,12 +243,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Deletes a replica with its data and its log. Its group must not need it any more (`Replica.canBeRemoved`). To be
-   * called between turns.
+   * Deletes a replica with its data and its log. Its group must not need it any more
+   * (`Replica.canBeRemoved`). To be called between turns.
    */
   remove(replica: Replica): void {
     replica.close();
-    // Write the resident pages back now. A later seal would otherwise write them after the replica's data was deleted.
+    // Write the resident pages back now. A later seal would otherwise write them after the replica's data was
+    // deleted.
     this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
@@ -276,7 +292,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     for (const replica of this.#replicas) if (replica.group !== SYSTEM_GROUP) yield* servedShards(replica);
   }
 
-  /** The shards that this node leads. Code that runs with every tick passes `active`, because a node can have a thousand replicas at rest. */
+  /**
+   * The shards that this node leads. Code that runs with every tick passes `active`, because a node can have
+   * a thousand replicas at rest.
+   */
   *ledShards(among: Iterable<Replica> = this.#replicas): Generator<ShardId> {
     if (this.#stopped) return;
     for (const replica of among) {
@@ -298,7 +317,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#flusher.diskFull ?? this.#deps.engine.readOnlyReason;
   }
 
-  /** Whether this node declines to lead, because its disk is slow or full or it is stopping. It tells the other nodes. */
+  /**
+   * Whether this node declines to lead, because its disk is slow or full or it is stopping. It tells the
+   * other nodes.
+   */
   get declinesToLead(): boolean {
     return this.#flusher.disk.isSlow || this.#isStopping || this.readOnlyReason !== undefined;
   }
@@ -319,7 +341,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Whether the disk is so far behind, with the log or with compactions, that this node must take no more entries.
+   * Whether the disk is so far behind, with the log or with compactions, that this node must take no more
+   * entries.
    */
   get #isOverwhelmed(): boolean {
     const { engine, logStore } = this.#deps;
@@ -386,8 +409,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Hands over all leadership that another node can take: this node is about to stop. Resolves when that is done and
-   * the writes proposed here are answered, or after `handoverMs`.
+   * Hands over all leadership that another node can take: this node is about to stop. Resolves when that is
+   * done and the writes proposed here are answered, or after `handoverMs`.
    */
   async handOver(): Promise<void> {
     const { clock } = this.#deps.env;
@@ -400,7 +423,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  /** Stops driving the replicas. Resolves when the flush in progress has ended. Requests are not answered any more. */
+  /**
+   * Stops driving the replicas. Resolves when the flush in progress has ended. Requests are not answered any
+   * more.
+   */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.#stopped = true;
@@ -432,8 +458,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (this.#stopped) return;
     const { buffer, engine, network, env } = this.#deps;
     const advanced = this.#awake;
-    // Group commit: while the log is being synced, new writes stay in their queues. They could not be acknowledged before the next flush
-    // anyway, and by waiting they share fewer entries.
+    // Group commit: while the log is being synced, new writes stay in their queues. They could not be
+    // acknowledged before the next flush anyway, and by waiting they share fewer entries.
     const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
@@ -456,15 +482,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();
     advanced.clear();
-    // Seal only here, where the memtable holds exactly the entries that the groups report as applied. A restart replays the log from that
-    // index.
+    // Seal only here, where the memtable holds exactly the entries that the groups report as applied. A
+    // restart replays the log from that index.
     engine.sealIfFull(buffer.heldBytes);
     this.pacer.update();
   }
 
   /**
-   * Starts a new time budget for commands. While commands ran, this node could not notice finished syncs or messages, so that time must not
-   * make its disk seem slow or its peers silent.
+   * Starts a new time budget for commands. While commands ran, this node could not notice finished syncs or
+   * messages, so that time must not make its disk seem slow or its peers silent.
    */
   #renewBudget(): void {
     const spentMs = this.budget.renew();
@@ -482,7 +508,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  /** Sends heartbeats from within long work that delays a tick, so that no group on this node loses its leader. */
+  /**
+   * Sends heartbeats from within long work that delays a tick, so that no group on this node loses its
+   * leader.
+   */
   keepAlive(): void {
     const { env, network, timings, mayTakePart } = this.#deps;
     const nowMs = env.clock.nowMs();
@@ -494,11 +523,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#deps.onKeepAlive?.();
   }
 
-  /** Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients for long. */
+  /**
+   * Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients
+   * for long.
+   */
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
-    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while there are any.
+    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while there are
+    // any.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
@@ -560,8 +593,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * While the disk has no room for the log or for tables, this node refuses writes. So it transfers its leaderships at once. It repeats
-   * that soon, because a successor may not have had the whole log at the first attempt.
+   * While the disk has no room for the log or for tables, this node refuses writes. So it transfers its
+   * leaderships at once. It repeats that soon, because a successor may not have had the whole log at the
+   * first attempt.
    */
   #handOverWhenFull(nowMs: number): void {
     if (this.readOnlyReason === undefined || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
@@ -570,8 +604,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Whether a leader's node has been silent for so long that it counts as dead. Quiescent groups send no heartbeats, so this is how they
-   * detect a failure.
+   * Whether a leader's node has been silent for so long that it counts as dead. Quiescent groups send no
+   * heartbeats, so this is how they detect a failure.
    */
   #isSilent(leader: NodeId | undefined): boolean {
     const { network, self, timings } = this.#deps;
@@ -593,7 +627,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // The log store may have gathered nothing but compaction marks, and then no replica's turn would flush them.
+    // The log store may have gathered nothing but compaction marks, and then no replica's turn would flush
+    // them.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);
@@ -601,7 +636,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * The cluster's decisions may have changed: moves the groups that this node leads towards their desired members.
+   * The cluster's decisions may have changed: moves the groups that this node leads towards their desired
+   * members.
    */
   followMembers(): void {
     this.#changingMembers.clear();

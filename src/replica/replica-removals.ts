@@ -13,12 +13,13 @@ export interface RemovalDependencies {
 }
 
 /**
- * Removes replicas from this node. A crash at any point must not leave half a replica, or forget the votes that it
- * has given.
+ * Removes replicas from this node. A crash at any point must not leave half a replica, or forget the votes
+ * that it has given.
  *
  *  1. The log store notes that the replica is dropped, with its term, its vote and its last log position.
  *  2. Once that is durable, its data is deleted from the engine.
- *  3. Once that is durable, the log store notes that the data is cleared. The group may have a new replica here.
+ *  3. Once that is durable, the log store notes that the data is cleared. The group may have a new replica
+ *     here.
  *
  * A node that finds only the first note at its start continues with step 2.
  */

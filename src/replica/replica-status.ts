@@ -25,8 +25,8 @@ export function shardStatus(
 }
 
 /**
- * The status of a replica's log, with its last `limit` entries. `log`: `undefined` during the installation of a
- * snapshot.
+ * The status of a replica's log, with its last `limit` entries. `log`: `undefined` during the installation of
+ * a snapshot.
  */
 export function logStatus(
   status: ShardStatus,

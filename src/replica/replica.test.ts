@@ -932,8 +932,8 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   });
   sender.fill();
   turn();
-  // The snapshot is this replica's state from now on, as the next seal shows. But no message reveals what a crash
-  // could undo.
+  // The snapshot is this replica's state from now on, as the next seal shows. But no message reveals what a
+  // crash could undo.
   expect(readStale("k")?.value).toEqual(utf8("v"));
   expect(decodeMeta(shard.metaForSeal())).toMatchObject({
     applied: 9,

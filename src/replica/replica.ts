@@ -1,27 +1,30 @@
 /**
  * One replica of a Raft group on this node.
  *
- * The Raft core (`src/raft`) decides and does no I/O: it takes messages, ticks and proposals, and returns an `Output`.
- * `Replica` carries the Output out. Entries go to the node's log store, messages to the network, committed entries to
- * the state machine, and replies to clients. Votes and acknowledgements leave only when the log is synced.
+ * The Raft core (`src/raft`) decides and does no I/O: it takes messages, ticks and proposals, and returns an
+ * `Output`. `Replica` carries the Output out. Entries go to the node's log store, messages to the network,
+ * committed entries to the state machine, and replies to clients. Votes and acknowledgements leave only when
+ * the log is synced.
  *
- * A replica never acts by itself. Whatever happens to it calls `wake`, and the host (`replica-host.ts`) drives all awake
- * replicas at the end of the turn of the event loop: `advance` proposes, stores and sends; `applyCommitted` applies;
- * `serveReads` answers. So all requests of a turn share one log entry, one read round and one message per peer.
+ * A replica never acts by itself. Whatever happens to it calls `wake`, and the host (`replica-host.ts`)
+ * drives all awake replicas at the end of the turn of the event loop: `advance` proposes, stores and sends;
+ * `applyCommitted` applies; `serveReads` answers. So all requests of a turn share one log entry, one read
+ * round and one message per peer.
  *
  * For example, a write on the leader of three replicas:
  *
  * 1. `write` queues it. At the end of the turn, `advance` executes it and proposes its effects as entry 7.
  * 2. The Output says to store entry 7 and to send it. The host syncs the log while the followers sync theirs.
- * 3. A follower's acknowledgement arrives in `receive`. A majority has the entry, so the next Output commits it.
+ * 3. A follower's acknowledgement arrives in `receive`. A majority has the entry, so the next Output commits
+ *    it.
  * 4. `applyCommitted` gives it to the state machine, and replies to the client.
  *
- * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
- * `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole replica in `snapshot/`, splits in `split/`, and its part in transactions across
- * groups in `locks/`.
+ * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the
+ * applied entries in `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole
+ * replica in `snapshot/`, splits in `split/`, and its part in transactions across groups in `locks/`.
  *
- * A replica does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
- * the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
+ * A replica does not choose its members or its leader: the host passes on what the cluster has decided. Nor
+ * does it sync the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
  */
 
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
@@ -96,7 +99,10 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
     readonly machine: KeyValueMachine;
     /** The range that contains the group's first shard according to the cluster metadata. */
     readonly recordedShards: () => ShardRange;
-    /** Whether the group has, or descends from one that had, several shards. New members must then start from a snapshot. */
+    /**
+     * Whether the group has, or descends from one that had, several shards. New members must then start from
+     * a snapshot.
+     */
     readonly needsSnapshots: boolean;
     /** Builds the replica of a child, and adds it to the host. */
     readonly addChild: (child: ChildState) => Replica;
@@ -104,24 +110,30 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of values. */
+/**
+ * A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of
+ * values.
+ */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 /** A follower withholds its acknowledgements while more bytes of committed entries wait for the disk. */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
-/** How many election timeouts a deposed leader waits for the outcome of its writes: normally, and while its disk is flushing. */
+/**
+ * How many election timeouts a deposed leader waits for the outcome of its writes: normally, and while its
+ * disk is flushing.
+ */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
 /**
- * For this long after a stale read, a follower asks its leader for the commit index as soon as it has new entries. It would otherwise apply
- * them only after the next append or heartbeat.
+ * For this long after a stale read, a follower asks its leader for the commit index as soon as it has new
+ * entries. It would otherwise apply them only after the next append or heartbeat.
  */
 const STALE_READERS_MS = 1_000;
 
 export class Replica {
   readonly group: GroupId;
   /**
-   * The limit of waiting reads. It is proportional to the group's initial number of shards. It must be generous, because each read of a
-   * Redis pipeline is a request of its own, and Redis clients do not retry.
+   * The limit of waiting reads. It is proportional to the group's initial number of shards. It must be
+   * generous, because each read of a Redis pipeline is a request of its own, and Redis clients do not retry.
    */
   readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
@@ -141,7 +153,10 @@ export class Replica {
   readonly #lookAhead: ApplyLookAhead | undefined;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
-  /** Whether the last turn left committed entries unapplied to bound its work. They wait while the engine is behind. */
+  /**
+   * Whether the last turn left committed entries unapplied to bound its work. They wait while the engine is
+   * behind.
+   */
   #hasBacklog = false;
   /** Whether the leader has expired keys to delete. */
   #isExpiring = false;
@@ -153,7 +168,10 @@ export class Replica {
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
-  /** The state in which `#decidesAlone` was last true. It is cached, because thousands of reads may come between two writes. */
+  /**
+   * The state in which `#decidesAlone` was last true. It is cached, because thousands of reads may come
+   * between two writes.
+   */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
     term: TERM_ZERO,
@@ -219,8 +237,8 @@ export class Replica {
   }
 
   /**
-   * Whether `shard`, which must not be below the group's first one, still belongs to this group. A replica may learn of a split before it
-   * can apply it, and then stops serving the upper shards at once.
+   * Whether `shard`, which must not be below the group's first one, still belongs to this group. A replica
+   * may learn of a split before it can apply it, and then stops serving the upper shards at once.
    */
   serves(shard: ShardId): boolean {
     if (shard >= this.shards.end) return false;
@@ -231,8 +249,9 @@ export class Replica {
   }
 
   /**
-   * After a recovery from a lost majority, the leader's log may lack a split that the cluster metadata has recorded. The leader executes
-   * nothing until it has repeated the split, because a request could use the shards of the child group.
+   * After a recovery from a lost majority, the leader's log may lack a split that the cluster metadata has
+   * recorded. The leader executes nothing until it has repeated the split, because a request could use the
+   * shards of the child group.
    */
   get #mustRepeatSplit(): boolean {
     return (
@@ -242,7 +261,9 @@ export class Replica {
     );
   }
 
-  /** `false` from a split until the cluster metadata has recorded it, and on a replica that has missed one. */
+  /**
+   * `false` from a split until the cluster metadata has recorded it, and on a replica that has missed one.
+   */
   get isRangeRecorded(): boolean {
     const recorded = this.#deps.splits?.recordedShards();
     return (
@@ -250,7 +271,10 @@ export class Replica {
     );
   }
 
-  /** Whether the log has a split that is not applied yet. The child's term may then be lower than this replica's. */
+  /**
+   * Whether the log has a split that is not applied yet. The child's term may then be lower than this
+   * replica's.
+   */
   get hasPendingSplit(): boolean {
     return this.#splitter?.pending.isInLog === true;
   }
@@ -329,15 +353,18 @@ export class Replica {
   }
 
   /**
-   * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as its applied index, which the
-   * engine must store with that data. Borrowed until the next call.
+   * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as
+   * its applied index, which the engine must store with that data. Borrowed until the next call.
    */
   metaForSeal(): Uint8Array {
     this.#deps.machine.beforeSeal?.();
     return this.#state.meta();
   }
 
-  /** Takes a write for the shard `home`, to be executed and proposed at the end of this turn. Only on the leader. */
+  /**
+   * Takes a write for the shard `home`, to be executed and proposed at the end of this turn. Only on the
+   * leader.
+   */
   write(home: ShardId, request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const writes = this.#writes;
     if (writes.isFull) {
@@ -348,7 +375,10 @@ export class Replica {
     this.#deps.wake(this);
   }
 
-  /** Like `write`, for a request of the coordinator. The response must not cause another request before the turn has ended. */
+  /**
+   * Like `write`, for a request of the coordinator. The response must not cause another request before the
+   * turn has ended.
+   */
   writeCrossGroup(request: CrossGroupWrite, sink: ReplySink, requestId: number, nowMs: number): void {
     const response = request.kind === "lockKeys" ? this.#writes.readLocked(request) : undefined;
     if (response !== undefined) sink.reply(requestId, response);
@@ -360,16 +390,19 @@ export class Replica {
   }
 
   /**
-   * Keeps a busy coordinator from starving reads. A read sees only applied entries. If each entry that releases the locks of one batch also
-   * took the locks of the next, a read would never find its key unlocked. So while reads wait, the next batch's request locks nothing. Its
-   * empty response follows the release, and the coordinator then asks again.
+   * Keeps a busy coordinator from starving reads. A read sees only applied entries. If each entry that
+   * releases the locks of one batch also took the locks of the next, a read would never find its key
+   * unlocked. So while reads wait, the next batch's request locks nothing. Its empty response follows the
+   * release, and the coordinator then asks again.
    */
   #behindWaitingReads(request: CrossGroupWrite): CrossGroupWrite {
     if (request.kind !== "lockKeys" || this.#reads.waitingForLocks === 0) return request;
     return this.#deps.splits!.machine.locks.isHeldByOther(request.id) ? { ...request, needs: [] } : request;
   }
 
-  /** The applied locks of a data group, and the requests that wait for them. `undefined`: there are no locks. */
+  /**
+   * The applied locks of a data group, and the requests that wait for them. `undefined`: there are no locks.
+   */
   get locks(): { readonly count: number; readonly sinceMs: number; readonly waiting: number } | undefined {
     const summary = this.#deps.splits?.machine.locks.summary;
     return summary && { ...summary, waiting: this.#writes.waitingForLocks + this.#reads.waitingForLocks };
@@ -386,8 +419,8 @@ export class Replica {
   }
 
   /**
-   * Proposes one command, or none, in an entry of its own. Returns the entry's index; `undefined`: this node does not
-   * lead or is handing over, and the command will not be applied.
+   * Proposes one command, or none, in an entry of its own. Returns the entry's index; `undefined`: this node
+   * does not lead or is handing over, and the command will not be applied.
    */
   proposeRaw(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     const index = this.#writes.proposeAlone(command);
@@ -407,9 +440,10 @@ export class Replica {
   }
 
   /**
-   * Answers a linearizable read of one key without a read round, if this replica is the group's only member and has applied all committed
-   * entries. No other node can have become the leader then. `undefined`: use `read`. The engine must have all applied entries. The response
-   * is borrowed until the next call into the engine.
+   * Answers a linearizable read of one key without a read round, if this replica is the group's only member
+   * and has applied all committed entries. No other node can have become the leader then. `undefined`: use
+   * `read`. The engine must have all applied entries. The response is borrowed until the next call into the
+   * engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
@@ -424,7 +458,8 @@ export class Replica {
     const { membership, term } = core;
     const known = this.#decidedAlone;
     if (known.index === index && known.term === term && known.membership === membership) return true;
-    // Until it has committed an entry of its own term, a new leader does not know what is committed (Raft §8).
+    // Until it has committed an entry of its own term, a new leader does not know what is committed (Raft
+    // §8).
     if (!this.isOnlyMember || membership.index > index || this.#log.term(index) !== term) return false;
     this.#decidedAlone = { index, term, membership };
     return true;
@@ -435,11 +470,14 @@ export class Replica {
     return isOnlyMember(this.members, this.#deps.self);
   }
 
-  /** Answers a stale read from the entries that this replica has applied. The response says how old that data may be. */
+  /**
+   * Answers a stale read from the entries that this replica has applied. The response says how old that data
+   * may be.
+   */
   readStale(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#core.quiescent) {
-      // A replica learns the age of its data from heartbeats, and a quiescent group sends none. Wake the group, so that later readers get a
-      // more exact age.
+      // A replica learns the age of its data from heartbeats, and a quiescent group sends none. Wake the
+      // group, so that later readers get a more exact age.
       this.#core.wake();
       this.#deps.wake(this);
     }
@@ -458,8 +496,8 @@ export class Replica {
 
   /** Takes a message that was sent at `sentMs` of this node's clock or later. */
   receive(message: GroupMessage, sentMs = this.#deps.clock.nowMs()): void {
-    // During the installation of a snapshot, the core has already replaced its log, but the disk has not. The core gets no messages
-    // meanwhile, which Raft tolerates like any other loss.
+    // During the installation of a snapshot, the core has already replaced its log, but the disk has not. The
+    // core gets no messages meanwhile, which Raft tolerates like any other loss.
     if (this.#installer.isInProgress) {
       this.#installer.answer(message);
       return;
@@ -483,16 +521,17 @@ export class Replica {
   }
 
   /**
-   * Drops an append that this node's disk cannot take now; the leader sends it again. Its commit index still tells
-   * how old this replica's data is.
+   * Drops an append that this node's disk cannot take now; the leader sends it again. Its commit index still
+   * tells how old this replica's data is.
    */
   refuse(append: AppendRequest, sentMs: number): void {
     this.#noteCommit(append, sentMs);
   }
 
   /**
-   * Notes the leader's commit index and when it was current, from which stale reads compute their age. A new leader may not know yet what
-   * was committed before its term, so only a commit index of its own term counts.
+   * Notes the leader's commit index and when it was current, from which stale reads compute their age. A new
+   * leader may not know yet what was committed before its term, so only a commit index of its own term
+   * counts.
    */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
@@ -500,7 +539,8 @@ export class Replica {
   }
 
   /**
-   * To be called with every tick of the node. Answers requests that arrived before `expireBeforeMs` with an error.
+   * To be called with every tick of the node. Answers requests that arrived before `expireBeforeMs` with an
+   * error.
    */
   tick(expireBeforeMs: number): void {
     if (this.isLeader) this.#reads.noticePause();
@@ -526,14 +566,20 @@ export class Replica {
     return this.#unapplied.reduce((bytes, { data }) => bytes + data.length, 0) > UNAPPLIED_BYTES_MAX;
   }
 
-  /** To be called with every tick, also while the replica is idle. A leader then deletes the keys that have expired. */
+  /**
+   * To be called with every tick, also while the replica is idle. A leader then deletes the keys that have
+   * expired.
+   */
   expireKeys(): void {
     if (!this.isLeader || !this.#writes.hasDueKeys) return;
     this.#isExpiring = true;
     this.#deps.wake(this);
   }
 
-  /** To be called with every tick, also while the replica is idle. Continues the count of limited keyspaces, and their eviction. */
+  /**
+   * To be called with every tick, also while the replica is idle. Continues the count of limited keyspaces,
+   * and their eviction.
+   */
   enforceLimits(): void {
     const limits = this.#deps.sizeLimits;
     if (limits === undefined || limits.isEmpty || this.#installer.isInProgress) return;
@@ -547,8 +593,9 @@ export class Replica {
   }
 
   /**
-   * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`: a quiescent replica does so too,
-   * because its leader may have woken up meanwhile, and would step down without a reply.
+   * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`:
+   * a quiescent replica does so too, because its leader may have woken up meanwhile, and would step down
+   * without a reply.
    */
   keepAlive(wakes: boolean): void {
     if (wakes && this.isQuiescent) {
@@ -559,8 +606,8 @@ export class Replica {
   }
 
   /**
-   * The age of this replica's data: it has applied everything that was committed up to this many milliseconds ago. A quiescent group
-   * commits nothing, so its data does not age.
+   * The age of this replica's data: it has applied everything that was committed up to this many milliseconds
+   * ago. A quiescent group commits nothing, so its data does not age.
    */
   dataAgeMs(nowMs: number): number {
     const isCurrent = this.#core.quiescent && this.#state.index === this.#core.commitIndex;
@@ -568,9 +615,10 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. That is the case as soon as it steps down
-   * for lack of a majority. A leader that hands over or is deposed waits a little first: it usually gets the next leader's entries within
-   * milliseconds, and can then give its clients the exact outcome.
+   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. That is the
+   * case as soon as it steps down for lack of a majority. A leader that hands over or is deposed waits a
+   * little first: it usually gets the next leader's entries within milliseconds, and can then give its
+   * clients the exact outcome.
    */
   #tickCore(): void {
     const led = this.isLeader;
@@ -641,12 +689,14 @@ export class Replica {
   }
 
   /**
-   * Continues the group from this replica alone (`RaftCore.continueAlone`). Returns `false` while a snapshot replaces the replica.
+   * Continues the group from this replica alone (`RaftCore.continueAlone`). Returns `false` while a snapshot
+   * replaces the replica.
    */
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
-    // The lost replicas may have issued later revisions than this one knows. Skip past them, so that no revision is used twice.
+    // The lost replicas may have issued later revisions than this one knows. Skip past them, so that no
+    // revision is used twice.
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
@@ -674,13 +724,14 @@ export class Replica {
   }
 
   /**
-   * The first half of a replica's turn: proposes the queued writes, adds new entries to the log store's next record, and sends messages.
-   * Committed entries wait for `applyCommitted`. Without `mayPropose`, the queued writes wait unless they fill an entry, so that more can
-   * join them.
+   * The first half of a replica's turn: proposes the queued writes, adds new entries to the log store's next
+   * record, and sends messages. Committed entries wait for `applyCommitted`. Without `mayPropose`, the queued
+   * writes wait unless they fill an entry, so that more can join them.
    */
   advance(mayPropose: boolean): void {
     if (this.#installer.isInProgress) {
-      // The log must not restart during a flush: entries of the old log could end up behind the mark of the new one.
+      // The log must not restart during a flush: entries of the old log could end up behind the mark of the
+      // new one.
       const installed = this.#logWrites.isFlushing ? undefined : this.#installer.end();
       if (installed === undefined) return;
       this.#logWrites.add(NO_ENTRIES);
@@ -692,7 +743,8 @@ export class Replica {
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
-    // One Output per turn: its committed entries must be applied before the next Output brings more into memory.
+    // One Output per turn: its committed entries must be applied before the next Output brings more into
+    // memory.
     if (!this.#core.hasOutput) return;
     const output = this.#core.takeOutput();
     if (output.install === undefined) this.#handle(output);
@@ -705,7 +757,10 @@ export class Replica {
     this.#installer.forget();
   }
 
-  /** Applies the entries that the last `advance` found committed, and answers the writes that this node proposed. */
+  /**
+   * Applies the entries that the last `advance` found committed, and answers the writes that this node
+   * proposed.
+   */
   applyCommitted(nowMs: number): void {
     const committed = this.#unapplied;
     if (committed.length === 0 || this.#lookAhead?.isWaiting) return;
@@ -733,7 +788,9 @@ export class Replica {
       this.#deps.wake(this);
   }
 
-  /** Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine. */
+  /**
+   * Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine.
+   */
   serveReads(nowMs: number, turn: ReadTurn): void {
     if (!this.#mustRepeatSplit) this.#reads.serve(nowMs, turn, this.#moveLogTime);
   }
@@ -766,9 +823,12 @@ export class Replica {
   /**
    * Compacts the log, and advances the log time of an idle group. To be called about once a second.
    *
-   * - `flushedIndex`: the engine's tables include the entries up to here. A restart must replay the later ones, so they stay.
-   * - `oldestSegmentMax`: the segments from this one on are kept for watchers, and the log store wants to delete the others.
-   * - `mayForget`: the log is too large, so entries are dropped even if a member still lacks them. That member will get a snapshot.
+   * - `flushedIndex`: the engine's tables include the entries up to here. A restart must replay the later
+   *   ones, so they stay.
+   * - `oldestSegmentMax`: the segments from this one on are kept for watchers, and the log store wants to
+   *   delete the others.
+   * - `mayForget`: the log is too large, so entries are dropped even if a member still lacks them. That
+   *   member will get a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
     if (this.#installer.isInProgress) return;
@@ -776,8 +836,9 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
-    // Keep the entries that members lack until a split is recorded. A member that got a snapshot instead of the split's entry would create
-    // no replica of the child group, which may need that replica for a majority.
+    // Keep the entries that members lack until a split is recorded. A member that got a snapshot instead of
+    // the split's entry would create no replica of the child group, which may need that replica for a
+    // majority.
     const needed =
       mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
@@ -786,8 +847,9 @@ export class Replica {
   }
 
   /**
-   * Proposes an entry without writes if an idle group needs one: to advance the log time, to start its revisions, or to tell all members
-   * that they may compact their logs. Otherwise an idle group would keep old segments for ever.
+   * Proposes an entry without writes if an idle group needs one: to advance the log time, to start its
+   * revisions, or to tell all members that they may compact their logs. Otherwise an idle group would keep
+   * old segments for ever.
    */
   #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
     let replicatedIndex: LogIndex = this.#core.lastIndex;
@@ -807,12 +869,14 @@ export class Replica {
   }
 
   /**
-   * On a leader: takes the next step from the current members to the desired ones, unless a change is in progress.
-   * Returns true while steps remain: call it again soon. `declining`: the nodes that decline to lead.
+   * On a leader: takes the next step from the current members to the desired ones, unless a change is in
+   * progress. Returns true while steps remain: call it again soon. `declining`: the nodes that decline to
+   * lead.
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
-    // A member that is removed now might never learn that the split is committed, and the child may need its vote.
+    // A member that is removed now might never learn that the split is committed, and the child may need its
+    // vote.
     if (this.hasPendingSplit) return false;
     // New members must start from a snapshot, and Raft sends one only once the start of the log is compacted.
     if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
@@ -842,7 +906,10 @@ export class Replica {
     return this.#core.hasFormerLog;
   }
 
-  /** Whether this replica has applied the entry that made it a member. Before that it may lack most of the data. */
+  /**
+   * Whether this replica has applied the entry that made it a member. Before that it may lack most of the
+   * data.
+   */
   get hasJoined(): boolean {
     return this.#state.index > 0 && isMember(this.#state.membership.configuration, this.#deps.self);
   }
@@ -887,14 +954,16 @@ export class Replica {
     return { ...shardStatus(shards, this.#core.status(), this.#state.index), lastTerm, logTimeMs };
   }
 
-  /** Other voters that are active and have all committed entries: leadership can move to them without a gap. */
+  /**
+   * Other voters that are active and have all committed entries: leadership can move to them without a gap.
+   */
   caughtUpMembers(): readonly NodeId[] {
     return caughtUp(this.#core.status());
   }
 
   /**
-   * Proposes an entry for reads that can't be answered without one. It advances the log time to the leader's clock, and pins the group if
-   * one of the reads needs that.
+   * Proposes an entry for reads that can't be answered without one. It advances the log time to the leader's
+   * clock, and pins the group if one of the reads needs that.
    */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
@@ -915,8 +984,9 @@ export class Replica {
   }
 
   /**
-   * Carries out an Output. `messages` leave at once, so a leader's disk and those of its followers work in parallel (thesis §10.2.1).
-   * `messagesAfterSync`, such as votes and acknowledgements, are held until the log writes before them are durable.
+   * Carries out an Output. `messages` leave at once, so a leader's disk and those of its followers work in
+   * parallel (thesis §10.2.1). `messagesAfterSync`, such as votes and acknowledgements, are held until the
+   * log writes before them are durable.
    */
   #handle(output: Output): void {
     const { logStore } = this.#deps;
@@ -930,7 +1000,8 @@ export class Replica {
     if (messagesAfterSync.length > 0 && !this.#logWrites.hold(messagesAfterSync)) {
       for (const message of messagesAfterSync) this.#acks.send(message);
     }
-    // Snapshots begin here, before this turn's entries are applied: now the engine matches the applied index exactly.
+    // Snapshots begin here, before this turn's entries are applied: now the engine matches the applied index
+    // exactly.
     for (const { to } of output.snapshots) this.#snapshots.begin(to, this.#core.term);
     this.#unapplied =
       this.#unapplied.length === 0 ? output.committed : this.#unapplied.concat(output.committed);
@@ -961,7 +1032,8 @@ export class Replica {
     this.proposeRaw(undefined);
     if (child === undefined) return;
     const { leader, term } = this;
-    // If the leader that proposed the split still leads, it leads the child too, so the upper shards need not wait for an election.
+    // If the leader that proposed the split still leads, it leads the child too, so the upper shards need not
+    // wait for an election.
     if (leader !== undefined && term === entry.term && term === child.term) child.#core.inheritLeader(leader);
     for (const { message, sentMs } of splitter.pending.messagesFor(split.at)) child.receive(message, sentMs);
   }

@@ -5,13 +5,18 @@ import { WindowedLatency } from "./windowed-latency.ts";
 /** The length of a latency window. Figures cover the current window and the one before it. */
 const WINDOW_MS = 30_000;
 
-/** Counts the requests that a node answered, and measures the time from the arrival of a request to its reply. */
+/**
+ * Counts the requests that a node answered, and measures the time from the arrival of a request to its reply.
+ */
 export class RequestStats {
   reads = 0;
   writes = 0;
   errors = 0;
   redirected = 0;
-  /** The errors that this node's clients received, wherever they arose. `errors` counts those of this node's shards. */
+  /**
+   * The errors that this node's clients received, wherever they arose. `errors` counts those of this node's
+   * shards.
+   */
   readonly clientErrors = Object.fromEntries(Object.keys(ERRORS).map((name) => [name, 0])) as Record<
     ErrorName,
     number

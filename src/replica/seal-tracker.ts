@@ -16,8 +16,8 @@ const appliedOf = ({ appliedIndex, logTimeMs }: Replica): Applied => ({
 });
 
 /**
- * Ties the engine's tables to the Raft log. When a memtable is sealed, the applied index of every group goes into it.
- * So data and applied index become durable together, and the log knows which entries it may drop.
+ * Ties the engine's tables to the Raft log. When a memtable is sealed, the applied index of every group goes
+ * into it. So data and applied index become durable together, and the log knows which entries it may drop.
  */
 export class SealTracker implements SealListener {
   readonly #replicas = new Set<Replica>();
@@ -43,8 +43,8 @@ export class SealTracker implements SealListener {
   }
 
   /**
-   * A log time that every replica has passed for good. Data in durable tables was applied at this time or later, so a
-   * restart, which applies the later entries again, does not go back behind it.
+   * A log time that every replica has passed for good. Data in durable tables was applied at this time or
+   * later, so a restart, which applies the later entries again, does not go back behind it.
    */
   get flushedTimeMs(): number {
     let earliest = Number.POSITIVE_INFINITY;

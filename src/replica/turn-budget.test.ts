@@ -9,7 +9,10 @@ const WRITE: Call = { kind: "call", stamp: NO_SESSION, ...COMMANDS };
 const READ: Query = { kind: "query", consistency: "stale", ...COMMANDS };
 const IGNORED = { reply: () => {} };
 
-/** Three quiescent nodes, of which n1 leads all groups. Every request with commands blocks its node for `blockMs`. */
+/**
+ * Three quiescent nodes, of which n1 leads all groups. Every request with commands blocks its node for
+ * `blockMs`.
+ */
 async function setUp(blockMs: number) {
   const hosts = new Hosts(3);
   hosts.prefers = [nodeId("n1")];

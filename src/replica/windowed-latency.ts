@@ -10,7 +10,10 @@ interface Window {
   max: number;
 }
 
-/** Latencies of the last minute or less, in two alternating histograms. Recording in those of `node:perf_hooks` costs a native call. */
+/**
+ * Latencies of the last minute or less, in two alternating histograms. Recording in those of
+ * `node:perf_hooks` costs a native call.
+ */
 export class WindowedLatency {
   /** All latencies since the start. */
   readonly total = new DurationHistogram();

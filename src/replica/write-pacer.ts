@@ -1,15 +1,19 @@
 /**
- * Slows the writes of a node down to the rate at which its engine flushes and compacts (`docs/internals/decisions/large-data.md`).
+ * Slows the writes of a node down to the rate at which its engine flushes and compacts
+ * (`docs/internals/decisions/large-data.md`).
  *
- * The engine's own throttle delays only writes to its WAL, which replicas do not use. So the node pauses after each turn, for a time that
- * grows with the bytes of that turn and with the engine's strain.
+ * The engine's own throttle delays only writes to its WAL, which replicas do not use. So the node pauses
+ * after each turn, for a time that grows with the bytes of that turn and with the engine's strain.
  */
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 
 /** At a strain of one half, writes continue at half this rate. */
 const BYTES_PER_MS = 16 * 1024;
-/** A write may wait for a pause of the leader and for one of the followers, and must stay well within its timeout. */
+/**
+ * A write may wait for a pause of the leader and for one of the followers, and must stay well within its
+ * timeout.
+ */
 const PAUSE_MS_MAX = 800;
 /** Shorter pauses are added up, since a timer takes at least a millisecond. */
 const PAUSE_MS_MIN = 1;
@@ -47,8 +51,8 @@ export class WritePacer {
   }
 
   /**
-   * Whether a write that arrived at `startedMs` must wait. It waits for one pause at most, although the next one may begin at once, before
-   * the leader could propose it.
+   * Whether a write that arrived at `startedMs` must wait. It waits for one pause at most, although the next
+   * one may begin at once, before the leader could propose it.
    */
   holds(startedMs: number): boolean {
     return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);

@@ -20,8 +20,9 @@ export interface CoordinatorRouterDependencies {
   readonly shards: () => number;
   readonly mode: Pick<Mode, "groupOf">;
   /**
-   * Each kind of request has queues and sessions of its own. Otherwise a request that waits for the coordinator would delay those of single
-   * groups, and the coordinator's requests would wait behind the writes that wait for its locks.
+   * Each kind of request has queues and sessions of its own. Otherwise a request that waits for the
+   * coordinator would delay those of single groups, and the coordinator's requests would wait behind the
+   * writes that wait for its locks.
    */
   readonly forwarders: Readonly<Record<"groups" | "coordinator" | "participants", Forwarder>>;
 }
@@ -35,7 +36,10 @@ const NOT_SHARDED = errorResponse(
   "the coordinator serves neither colocated nor leaderless keyspaces",
 );
 
-/** Routes the requests of transactions across groups: those of clients to the coordinator, and those of the coordinator to the groups. */
+/**
+ * Routes the requests of transactions across groups: those of clients to the coordinator, and those of the
+ * coordinator to the groups.
+ */
 export class CoordinatorRouter {
   readonly #deps: CoordinatorRouterDependencies;
 
@@ -58,8 +62,9 @@ export class CoordinatorRouter {
   }
 
   /**
-   * Sends a native write of several keys to the group of `home`, or to the coordinator if the keys span groups. Only the sender that stamps
-   * a write may change its route, so a client with sessions of its own gets CROSS_SHARD instead.
+   * Sends a native write of several keys to the group of `home`, or to the coordinator if the keys span
+   * groups. Only the sender that stamps a write may change its route, so a client with sessions of its own
+   * gets CROSS_SHARD instead.
    */
   toGroupOrCoordinator(
     home: ShardId,

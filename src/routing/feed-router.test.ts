@@ -28,7 +28,10 @@ const PAGE: ChangePage = {
 const COMPACTED = errorResponse("COMPACTED", "the token is too old");
 const SILENT = errorResponse("UNAVAILABLE", "the connection broke");
 
-/** The response of the leader n1, which has compacted the position, if the voters n2 and n3 and the learner n4 respond with `others`. */
+/**
+ * The response of the leader n1, which has compacted the position, if the voters n2 and n3 and the learner n4
+ * respond with `others`.
+ */
 function responseWith(...others: readonly ClientResponse[]): string | undefined {
   const nodes = ["n1", "n2", "n3", "n4"].map(nodeId);
   const members = { voters: nodes.slice(0, 3), outgoing: [], learners: nodes.slice(3) };

@@ -26,8 +26,9 @@ const NO_RESPONSE = errorResponse(
 );
 
 /**
- * Brings a request for changes to the leader of its group. It bypasses the forwarding queues: a request that waits for changes would
- * hold back their writes after a split or a failover. So nothing is retried here, and the watcher repeats its request.
+ * Brings a request for changes to the leader of its group. It bypasses the forwarding queues: a request that
+ * waits for changes would hold back their writes after a split or a failover. So nothing is retried here, and
+ * the watcher repeats its request.
  */
 export class FeedRouter {
   readonly #deps: FeedRouterDependencies;
@@ -69,8 +70,9 @@ export class FeedRouter {
   }
 
   /**
-   * Replicas compact their logs independently, and a leader that began with a snapshot has no earlier entries. COMPACTED ends a watch
-   * for good, so it takes a majority of the voters: a leader that has just lost its connections must not decide alone.
+   * Replicas compact their logs independently, and a leader that began with a snapshot has no earlier
+   * entries. COMPACTED ends a watch for good, so it takes a majority of the voters: a leader that has just
+   * lost its connections must not decide alone.
    */
   #askOthers(
     { voters, learners }: Replica["members"],

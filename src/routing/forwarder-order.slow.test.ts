@@ -13,7 +13,7 @@ import { RaftMode } from "./raft-mode.ts";
 
 const SEED = testSeed("order of forwarded writes");
 const LATENCY_MS_MAX = 5;
-/** Most unanswered writes of a writer. */
+/** The maximum number of unanswered writes of a writer. */
 const AHEAD_MAX = 16;
 const SHARDS = GROUPS - 1;
 
@@ -118,7 +118,10 @@ class Writer implements ReplySink {
     else this.#answers.set(number, response.kind === "error" ? response.error : response.kind);
   }
 
-  /** Checks that each executed write found the value of the one before it. After a timeout, that one may have been executed or not. */
+  /**
+   * Checks that each executed write found the value of the one before it. After a timeout, that one may have
+   * been executed or not.
+   */
   check(): { written: number; failed: string[] } {
     const failed: string[] = [];
     let before = ["0"];

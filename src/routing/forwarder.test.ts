@@ -32,7 +32,10 @@ interface Sent {
 
 const answer = ({ sink, id }: Sent, response: ClientResponse) => sink.reply(id, response);
 
-/** A forwarder on node n1, with a clock that the test turns and a network that keeps the requests for the test to answer. */
+/**
+ * A forwarder on node n1, with a clock that the test turns and a network that keeps the requests for the test
+ * to answer.
+ */
 function setUp(
   options: { readonly hasSessions?: boolean; readonly isLeaderless?: boolean; readonly relay?: NodeId } = {},
 ) {
@@ -125,7 +128,10 @@ function setUp(
     refuseAtOnce: (refuse: boolean) => {
       refusing = refuse;
     },
-    /** The node refuses this many requests together, when it has received the last of them; 0: it refuses none. */
+    /**
+     * The node refuses this many requests together, when it has received the last of them; 0: it refuses
+     * none.
+     */
     refuseTogether: (count: number) => {
       together = count;
     },

@@ -35,8 +35,8 @@ const TOO_MUCH = errorResponse(
 );
 
 /**
- * Decides whether this node or another one executes a request. The requests of callers that know nothing of shards go through a
- * `ForwardingQueue`, so a failover looks like a slow response to them.
+ * Decides whether this node or another one executes a request. The requests of callers that know nothing of
+ * shards go through a `ForwardingQueue`, so a failover looks like a slow response to them.
  */
 export class Forwarder {
   readonly #deps: ForwarderDependencies;
@@ -107,7 +107,10 @@ export class Forwarder {
     );
   }
 
-  /** To be called when the shard's group has a new leader, so that its requests need not wait for the next retry. */
+  /**
+   * To be called when the shard's group has a new leader, so that its requests need not wait for the next
+   * retry.
+   */
   leaderChanged(shard: ShardId): void {
     for (const [mode, queues] of this.#queues) if (mode.hasLeader) queues[shard]?.leaderChanged();
   }

@@ -46,18 +46,22 @@ export interface QueueDependencies {
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
-/** A request that cannot be sent after this long waits for a leader. A redirect or a new session takes less. */
+/**
+ * A request that cannot be sent after this long waits for a leader. A redirect or a new session takes less.
+ */
 const DELAYED_MS = 100;
 
 /**
- * Sends the requests for one group in arrival order, and retries them. A write first waits for a sequence number in this node's session
- * of its home shard, so it is applied once however often it is sent.
+ * Sends the requests for one group in arrival order, and retries them. A write first waits for a sequence
+ * number in this node's session of its home shard, so it is applied once however often it is sent.
  *
- * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in the original order. A leader may
- * still reject one write and accept the next, for example when it abandons a leadership transfer. If the two may be pipelined writes of one
- * key, the first fails instead of being retried.
+ * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in
+ * the original order. A leader may still reject one write and accept the next, for example when it abandons a
+ * leadership transfer. If the two may be pipelined writes of one key, the first fails instead of being
+ * retried.
  *
- * After a split, the queue likewise waits for the requests in flight, and then gives way to one queue for each new group.
+ * After a split, the queue likewise waits for the requests in flight, and then gives way to one queue for
+ * each new group.
  */
 export class ForwardingQueue {
   readonly #deps: QueueDependencies;
@@ -80,7 +84,10 @@ export class ForwardingQueue {
   #leaderChangedMs: number | undefined;
   /** A node that gets no requests until it is heard again. */
   #silent: NodeId | undefined;
-  /** A node that passes requests on while this node knows no leader. It gets one request at a time until one succeeds. */
+  /**
+   * A node that passes requests on while this node knows no leader. It gets one request at a time until one
+   * succeeds.
+   */
   #relay: NodeId | undefined;
   #isRelayProven = false;
   /** A request expired while this node was cut off. Until that changes, new requests fail at once. */
@@ -211,7 +218,10 @@ export class ForwardingQueue {
     return isReady;
   }
 
-  /** Returns `false` if the request needs a sequence number, and the session is not open or its window is full. */
+  /**
+   * Returns `false` if the request needs a sequence number, and the session is not open or its window is
+   * full.
+   */
   #assignSequence(pending: PendingRequest): boolean {
     if (!this.#needsSequence(pending)) return true;
     const session = this.#deps.sessionOf(pending.shard);
@@ -295,7 +305,10 @@ export class ForwardingQueue {
     if (this.#waiting.length > 0) this.#scheduleSend();
   }
 
-  /** Records what the error says about the request and the session, and returns whether to send the request again. */
+  /**
+   * Records what the error says about the request and the session, and returns whether to send the request
+   * again.
+   */
   #shouldRetry(pending: PendingRequest, error: ErrorName): boolean {
     switch (error) {
       case "NOT_LEADER":
@@ -306,8 +319,8 @@ export class ForwardingQueue {
         // Only a limit that this node has set is renewed by a retry.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // The caller could not retry this write safely, or it is a Redis client, which does not retry. Several nodes together may fill
-        // the queue of a leader, although each bounds its own writes.
+        // The caller could not retry this write safely, or it is a Redis client, which does not retry.
+        // Several nodes together may fill the queue of a leader, although each bounds its own writes.
         return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
@@ -322,13 +335,19 @@ export class ForwardingQueue {
     }
   }
 
-  /** Whether the failed attempt may have cost the coordinator its leadership. A retry would then do the same to the next one. */
+  /**
+   * Whether the failed attempt may have cost the coordinator its leadership. A retry would then do the same
+   * to the next one.
+   */
   #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
     const { clock, limits } = this.#deps;
     return largeSinceMs !== undefined && clock.nowMs() - largeSinceMs >= limits.silentMs;
   }
 
-  /** A first attempt at a busy leader may have used up the waiting time. Leaves half of it, but at most doubles the total. */
+  /**
+   * A first attempt at a busy leader may have used up the waiting time. Leaves half of it, but at most
+   * doubles the total.
+   */
   #allowForElection(pending: PendingRequest): void {
     if (pending.hasFailedBefore) return;
     pending.hasFailedBefore = true;
@@ -380,7 +399,8 @@ export class ForwardingQueue {
   }
 
   #expire(): void {
-    // These requests wait only for a leader that is working on earlier ones. The requests in flight have their own timeout.
+    // These requests wait only for a leader that is working on earlier ones. The requests in flight have
+    // their own timeout.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {

@@ -3,8 +3,8 @@ import type { ClientResponse, ErrorResponse, KeyValue, Scan } from "../../protoc
 import { mergeParts } from "../data/scan-pages.ts";
 
 /**
- * Gathers a scan of all shards. Each group or shard responds with its part, and the caller gets the parts merged in key order. If one
- * part fails, so does the whole scan.
+ * Gathers a scan of all shards. Each group or shard responds with its part, and the caller gets the parts
+ * merged in key order. If one part fails, so does the whole scan.
  */
 export class GatherScan implements ReplySink {
   readonly #scan: Scan;

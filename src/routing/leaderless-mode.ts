@@ -1,4 +1,6 @@
-/** The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/leaderless`). */
+/**
+ * The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/leaderless`).
+ */
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";

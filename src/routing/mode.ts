@@ -15,8 +15,8 @@ export const SNAPSHOT_GONE = errorResponse(
 );
 
 /**
- * How a keyspace is replicated. `Forwarder` asks the mode which node should execute a request, and has the mode execute it on that
- * node. Each keyspace has one mode; `raft-mode.ts` is the `raft` one.
+ * How a keyspace is replicated. `Forwarder` asks the mode which node should execute a request, and has the
+ * mode execute it on that node. Each keyspace has one mode; `raft-mode.ts` is the `raft` one.
  */
 export interface Mode {
   /** The shards whose requests go to the same node as those of `shard`, as far as this node knows. */
@@ -25,18 +25,29 @@ export interface Mode {
   nodeFor(shard: ShardId): NodeId | undefined;
   /** While `nodeFor` names no node: one that may know more, and can pass requests on. */
   relayFor(shard: ShardId): NodeId | undefined;
-  /** Learns that `node` refused a request for the shard; `hint` is the node that it named instead, if it named one. */
+  /**
+   * Learns that `node` refused a request for the shard; `hint` is the node that it named instead, if it named
+   * one.
+   */
   refused(shard: ShardId, node: NodeId, hint: NodeId | undefined): void;
-  /** The answer, if this node has it at hand and needs to ask no other node. Borrowed until the next call into the engine. */
+  /**
+   * The answer, if this node has it at hand and needs to ask no other node. Borrowed until the next call into
+   * the engine.
+   */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined;
-  /** Whether this node can complete the request by itself, so that it never has to be sent to another node. */
+  /**
+   * Whether this node can complete the request by itself, so that it never has to be sent to another node.
+   */
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean;
   /**
-   * Executes the request on this node. If another node must do that, the answer is NOT_LEADER. After NOT_LEADER, UNAVAILABLE and
-   * SHUTTING_DOWN nothing was done, so the request may be sent again.
+   * Executes the request on this node. If another node must do that, the answer is NOT_LEADER. After
+   * NOT_LEADER, UNAVAILABLE and SHUTTING_DOWN nothing was done, so the request may be sent again.
    */
   execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void;
-  /** Called before a request goes to another node. Returns the limit that it has given to this attempt, if any (`protocol/client/causal-clock.ts`). */
+  /**
+   * Called before a request goes to another node. Returns the limit that it has given to this attempt, if any
+   * (`protocol/client/causal-clock.ts`).
+   */
   sending(request: ShardRequest): number | undefined;
   /** Called with that node's answer, or with an error in place of an answer that will not come. */
   answered(limit: number | undefined, response: ClientResponse): void;

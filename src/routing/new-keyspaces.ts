@@ -14,9 +14,9 @@ interface Waiting {
 const RETRY_MS = 10;
 
 /**
- * Requests of callers that don't retry by themselves, or not in order, for keyspaces that this node has not heard of yet: another
- * node has just created them. How a keyspace is replicated is known only then. The requests for a keyspace wait for it, and keep
- * their order. Requests for other keyspaces do not wait.
+ * Requests of callers that don't retry by themselves, or not in order, for keyspaces that this node has not
+ * heard of yet: another node has just created them. How a keyspace is replicated is known only then. The
+ * requests for a keyspace wait for it, and keep their order. Requests for other keyspaces do not wait.
  */
 export class NewKeyspaces {
   readonly #clock: Pick<Clock, "nowMs" | "timer">;

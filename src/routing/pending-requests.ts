@@ -57,7 +57,9 @@ export class PendingRequest {
   }
 }
 
-/** Uses a binary search, because a failover puts thousands of requests back in front of thousands of others. */
+/**
+ * Uses a binary search, because a failover puts thousands of requests back in front of thousands of others.
+ */
 export function insertInOrder(requests: PendingRequest[], pending: PendingRequest): void {
   let low = 0;
   for (let high = requests.length; low < high; ) {
@@ -100,7 +102,10 @@ export class RequestsInFlight implements ReplySink {
     this.#received(pending, response);
   }
 
-  /** Removes all requests and returns them in arrival order. Each id stays reserved until its late response, which is ignored. */
+  /**
+   * Removes all requests and returns them in arrival order. Each id stays reserved until its late response,
+   * which is ignored.
+   */
   abandon(): PendingRequest[] {
     const abandoned = this.#byId.filter((pending) => pending !== undefined);
     this.#byId.fill(undefined);

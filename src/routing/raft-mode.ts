@@ -1,4 +1,7 @@
-/** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
+/**
+ * The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a
+ * stale read.
+ */
 
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
@@ -72,15 +75,15 @@ export class RaftMode implements Mode {
   }
 
   /**
-   * The shards of the group of `shard`. Either the local replica or the cluster metadata may learn of a split first, so the narrower of
-   * their ranges is the newer one.
+   * The shards of the group of `shard`. Either the local replica or the cluster metadata may learn of a split
+   * first, so the narrower of their ranges is the newer one.
    */
   groupOf(shard: ShardId): ShardRange {
     const recorded = this.#deps.recordedGroupOf(shard) ?? shardRange(shard);
     const local = this.#deps.host.replicaOf(shard)?.shards;
     if (local !== undefined) return widthOf(local) < widthOf(recorded) ? local : recorded;
-    // A node that got a snapshot instead of the split's entry has the narrowed parent group, but no replica of the child. The child then
-    // begins where the local replicas end.
+    // A node that got a snapshot instead of the split's entry has the narrowed parent group, but no replica
+    // of the child. The child then begins where the local replicas end.
     for (let { first } = recorded; ; ) {
       const end = Math.min(this.#deps.host.replicaOf(first)?.shards.end ?? recorded.end, recorded.end);
       if (shard < end) return shardRange(first, end);
@@ -104,7 +107,10 @@ export class RaftMode implements Mode {
     return this.#deps.leaders.reachesMajority(shard) ? NO_LEADER : this.#withoutMajority();
   }
 
-  /** The error that names the missing nodes. It is cached for a moment, because many requests may fail at once. */
+  /**
+   * The error that names the missing nodes. It is cached for a moment, because many requests may fail at
+   * once.
+   */
   #withoutMajority(): ErrorResponse {
     const { clock, self, waitsFor } = this.#deps;
     const nowMs = clock.nowMs();
@@ -133,15 +139,15 @@ export class RaftMode implements Mode {
   answered(): void {}
 
   /**
-   * The fast path for reads of one key in a group with a single member. They wait for no turn of `ReplicaHost`, and the forwarder need not
-   * track them.
+   * The fast path for reads of one key in a group with a single member. They wait for no turn of
+   * `ReplicaHost`, and the forwarder need not track them.
    */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
       return undefined;
     const { host } = this.#deps;
-    // While entries are being applied, a reply to a write may trigger the client's next read before the engine has that write. Such a read
-    // must take the normal path.
+    // While entries are being applied, a reply to a write may trigger the client's next read before the
+    // engine has that write. Such a read must take the normal path.
     return host.isApplying ? undefined : host.replicaOf(shard)?.answerAtOnce(shard, request);
   }
 
@@ -212,8 +218,8 @@ export class RaftMode implements Mode {
 }
 
 /**
- * Whether the request accepts stale data and the replica has joined its group. A replica that is still receiving its first snapshot would
- * report existing keys as missing.
+ * Whether the request accepts stale data and the replica has joined its group. A replica that is still
+ * receiving its first snapshot would report existing keys as missing.
  */
 function canReadStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
   return "consistency" in request && request.consistency === "stale" && replica?.hasJoined === true;

@@ -1,17 +1,22 @@
 /**
- * The router finds the part that serves a request: the group of its key, all groups, this node itself, or the cluster's administration.
- * Requests of all protocols pass it, and it refuses those that the cluster's feature level does not allow yet.
+ * The router finds the part that serves a request: the group of its key, all groups, this node itself, or the
+ * cluster's administration. Requests of all protocols pass it, and it refuses those that the cluster's
+ * feature level does not allow yet.
  *
  * For example, a Redis client of node n2 sends `HSET user:1 name Ada`, which arrives here as a `call`:
  *
- * 1. The router checks the feature level, the keyspace and the user, and hashes `user:1` to a slot and so to a shard.
- * 2. `Forwarder` asks the keyspace's `Mode` for the node that executes the shard's requests. For `RaftMode` that is the leader, n1.
- * 3. `ForwardingQueue` stamps the write with a session, sends it to n1, and keeps it until the response arrives. If n1 fails, the queue
- *    sends it to the next leader, and the stamp prevents a second execution.
- * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica (`src/replica`).
+ * 1. The router checks the feature level, the keyspace and the user, and hashes `user:1` to a slot and so to
+ *    a shard.
+ * 2. `Forwarder` asks the keyspace's `Mode` for the node that executes the shard's requests. For `RaftMode`
+ *    that is the leader, n1.
+ * 3. `ForwardingQueue` stamps the write with a session, sends it to n1, and keeps it until the response
+ *    arrives. If n1 fails, the queue sends it to the next leader, and the stamp prevents a second execution.
+ * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica
+ *    (`src/replica`).
  *
- * A client of the binary protocol gets NOT_LEADER instead of step 3, and connects to the leader itself. The router does not divide a write
- * among groups: an atomic one goes to the coordinator (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
+ * A client of the binary protocol gets NOT_LEADER instead of step 3, and connects to the leader itself. The
+ * router does not divide a write among groups: an atomic one goes to the coordinator
+ * (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
  */
 
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
@@ -104,7 +109,10 @@ const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientRespon
     `"${kind}" needs feature level ${levelOf(feature).level}, which not all nodes of the cluster support yet; status says which to upgrade`,
   );
 
-/** Whether a session would have to store the key's old value, which replicas of earlier versions may be unable to do. */
+/**
+ * Whether a session would have to store the key's old value, which replicas of earlier versions may be unable
+ * to do.
+ */
 function remembersOldValue(request: ClientRequest): boolean {
   const { kind } = request;
   return (kind === "putWith" || kind === "expire") && request.answersOld && request.stamp.session !== 0;
@@ -116,8 +124,8 @@ export class Router implements RequestHandler {
   /** Scans of all shards. */
   readonly #gathers: ScanLimiter;
   /**
-   * Scans of one shard or group. They have their own limiter: a scan of all shards waits for such scans on other nodes, so with a shared
-   * limit, the nodes could wait for each other.
+   * Scans of one shard or group. They have their own limiter: a scan of all shards waits for such scans on
+   * other nodes, so with a shared limit, the nodes could wait for each other.
    */
   readonly #shardScans: ScanLimiter;
 
@@ -175,9 +183,10 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Executes a request that another node has forwarded. That node may have learned of a new feature level or keyspace before this one, so
-   * this node skips the check of the level, and waits for the keyspace. If it refused the first of several requests and then accepted the
-   * next ones, they would be executed out of order.
+   * Executes a request that another node has forwarded. That node may have learned of a new feature level or
+   * keyspace before this one, so this node skips the check of the level, and waits for the keyspace. If it
+   * refused the first of several requests and then accepted the next ones, they would be executed out of
+   * order.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
@@ -217,8 +226,8 @@ export class Router implements RequestHandler {
     const { access, coordinator, forwarder } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is denied. Reply with the
-      // keyspace's error instead of the denial, so that the client retries.
+      // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is
+      // denied. Reply with the keyspace's error instead of the denial, so that the client retries.
       const hasId =
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||
@@ -338,8 +347,8 @@ export class Router implements RequestHandler {
     const { keyspace, entries } = request;
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
-    // Leave it to the leader to check that the keys are in one group. Only the leader can tell a new batch from the retry of one that it
-    // executed before a split.
+    // Leave it to the leader to check that the keys are in one group. Only the leader can tell a new batch
+    // from the retry of one that it executed before a split.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
@@ -368,8 +377,8 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Scans a snapshot on this node if it is here, since a node may hold one without leading the shard. Otherwise it tries the leader, where
-   * a forwarded `openSnapshot` has created the snapshot.
+   * Scans a snapshot on this node if it is here, since a node may hold one without leading the shard.
+   * Otherwise it tries the leader, where a forwarded `openSnapshot` has created the snapshot.
    */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
     const { forwarder, snapshots } = this.#deps;
@@ -389,7 +398,10 @@ export class Router implements RequestHandler {
     return this.#isLeaderless(keyspace) ? singleShards(shards()) : groups();
   }
 
-  /** Fetches each range from its leader, and never redirects. If a group has just split, it starts again with single shards. */
+  /**
+   * Fetches each range from its leader, and never redirects. If a group has just split, it starts again with
+   * single shards.
+   */
   #gather(request: Scan, ranges: readonly ShardRange[], sink: ReplySink, requestId: number): void {
     const shards = ranges.reduce((sum, range) => sum + widthOf(range), 0);
     const reply = (id: number, response: ClientResponse): void => {

@@ -4,9 +4,9 @@ import type { ClientResponse, QueueStatus, Scan } from "../../protocol/messages.
 import type { Clock } from "../env/env.ts";
 
 export interface ScanLimits {
-  /** Most scans that run at one time. Each may hold megabytes of results. */
+  /** The maximum number of scans that run at one time. Each may hold megabytes of results. */
   readonly activeMax: number;
-  /** Most scans that wait to be started; further ones are refused. */
+  /** The maximum number of scans that wait to be started; further ones are refused. */
   readonly waitingMax: number;
   /** A scan that has waited longer than this is refused instead of started. */
   readonly waitMsMax: number;
@@ -20,7 +20,10 @@ interface Waiting {
   readonly sinceMs: number;
 }
 
-/** Limits how many scans run at one time: their results may be megabytes each, and a pipeline of scans would hold all of them. */
+/**
+ * Limits how many scans run at one time: their results may be megabytes each, and a pipeline of scans would
+ * hold all of them.
+ */
 export class ScanLimiter implements ReplySink {
   readonly #limits: ScanLimits;
   readonly #clock: Pick<Clock, "nowMs">;

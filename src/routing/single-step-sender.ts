@@ -1,5 +1,6 @@
 /**
- * Sends a pipeline of one step in the form of version 0.2.0, and converts the result back, so the Redis server knows only pipelines.
+ * Sends a pipeline of one step in the form of version 0.2.0, and converts the result back, so the Redis
+ * server knows only pipelines.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { type CallResult, encodeResult } from "../../protocol/client/call-codec.ts";

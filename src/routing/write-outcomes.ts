@@ -29,13 +29,19 @@ const BEFORE_SESSION_LOOKUP: ReadonlySet<ErrorName> = new Set([
   "RESTORING",
 ]);
 
-/** Whether only this attempt was rejected. Any other error is the write's result, which the session remembers for all attempts. */
+/**
+ * Whether only this attempt was rejected. Any other error is the write's result, which the session remembers
+ * for all attempts.
+ */
 export function isRejection(response: ClientResponse): boolean {
   if (response.kind !== "error" || response.error === "TIMEOUT") return false;
   return ERRORS[response.error].retryable || BEFORE_SESSION_LOOKUP.has(response.error);
 }
 
-/** Whether a retry of `waiting` could reverse two pipelined writes of one key, now that `executed` may have been applied. */
+/**
+ * Whether a retry of `waiting` could reverse two pipelined writes of one key, now that `executed` may have
+ * been applied.
+ */
 export function isOvertaken(waiting: PendingRequest, executed: PendingRequest): boolean {
   if (waiting.order > executed.order || waiting.sink.ordersWrites === true) return false;
   const [a, b] = [waiting.request, executed.request];

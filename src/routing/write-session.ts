@@ -2,8 +2,8 @@ import type { SessionStamp } from "../../protocol/messages.ts";
 import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
 
 /**
- * A session of this node at one shard (Raft thesis §6.3). It stamps the writes of clients without sessions, so
- * that a write whose response is lost can be sent again and happens once.
+ * A session of this node at one shard (Raft thesis §6.3). It stamps the writes of clients without sessions,
+ * so that a write whose response is lost can be sent again and happens once.
  */
 export class WriteSession {
   /** 0: there is none. */
@@ -11,7 +11,10 @@ export class WriteSession {
   #next = 1;
   /** All writes below this sequence number were answered. */
   #acknowledgedBelow = 1;
-  /** At the index `sequence % SESSION_WINDOW_MAX`: 1 if the write was answered. Exists once a session was opened. */
+  /**
+   * At the index `sequence % SESSION_WINDOW_MAX`: 1 if the write was answered. Exists once a session was
+   * opened.
+   */
   #answered = new Uint8Array(0);
 
   get id(): number {
@@ -39,7 +42,9 @@ export class WriteSession {
     if (this.#id === id) this.#id = 0;
   }
 
-  /** The sequence number of the next write; 0: there is no session, or too many of its writes are unanswered. */
+  /**
+   * The sequence number of the next write; 0: there is no session, or too many of its writes are unanswered.
+   */
   take(): number {
     if (this.#id === 0 || this.#next - this.#acknowledgedBelow >= SESSION_WINDOW_MAX) return 0;
     return this.#next++;

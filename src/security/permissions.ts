@@ -5,7 +5,9 @@ import { compareBytes, equalBytes, fromUtf8, prefixEnd, startsWith, utf8 } from 
 import { globMatches, globPrefix } from "../lib/glob.ts";
 import type { User } from "./user.ts";
 
-/** A command as rules name it: `get`, `config|set`. Subcommands stand beside the command that contains them. */
+/**
+ * A command as rules name it: `get`, `config|set`. Subcommands stand beside the command that contains them.
+ */
 export interface NamedCommand {
   readonly name: string;
   readonly categories: readonly string[];
@@ -24,7 +26,10 @@ interface Pattern {
   readonly prefix: Uint8Array | undefined;
 }
 
-/** By name: whether a command is always allowed, or the first arguments that it is allowed with, in lower case. */
+/**
+ * By name: whether a command is always allowed, or the first arguments that it is allowed with, in lower
+ * case.
+ */
 type AllowedCommands = ReadonlyMap<string, "always" | readonly string[]>;
 
 const STAR = 0x2a;
@@ -99,7 +104,9 @@ export class Permissions {
   }
 }
 
-/** The names that a rule stands for: those of a category, or of a command with its subcommands and aliases. */
+/**
+ * The names that a rule stands for: those of a category, or of a command with its subcommands and aliases.
+ */
 export function commandsNamed(name: string, known: readonly NamedCommand[]): readonly string[] {
   const found = name.startsWith("@")
     ? known.filter(({ categories }) => name === "@all" || categories.includes(name.slice(1)))

@@ -1,6 +1,7 @@
 /**
- * What a user needs for each kind of request. Redis commands were checked as commands before they became requests, so only their keys
- * and keyspaces are looked at here. For a new kind of request, TypeScript asks for a row.
+ * What a user needs for each kind of request. Redis commands were checked as commands before they became
+ * requests, so only their keys and keyspaces are looked at here. For a new kind of request, TypeScript asks
+ * for a row.
  */
 
 import type { KeyFilter } from "../../protocol/client/feed-messages.ts";
@@ -27,7 +28,10 @@ interface RequestRule<Request> {
   readonly needsAll?: true;
 }
 
-/** What can be done to a cluster and has no command of Redis. Rules name these like commands: `+manage|keyspaces`, `+@admin`. */
+/**
+ * What can be done to a cluster and has no command of Redis. Rules name these like commands:
+ * `+manage|keyspaces`, `+@admin`.
+ */
 export const OPERATIONS: readonly NamedCommand[] = [
   "manage",
   "manage|keyspaces",
@@ -168,7 +172,10 @@ export function refusalOf(
   return authorizeKeys(permissions, request, wasCommand);
 }
 
-/** SELECT creates a database at first use, and the client library does the same for a URL with a database number. */
+/**
+ * SELECT creates a database at first use, and the client library does the same for a URL with a database
+ * number.
+ */
 function isAllowedBySelect(permissions: Permissions, request: ClientRequest): boolean {
   if (request.kind !== "createKeyspace" || request.mode !== "raft" || !request.colocated) return false;
   return isDatabase(request.name) && permissions.mayRun("select", utf8(request.name));
@@ -199,8 +206,8 @@ export function authorizeKeys(
 }
 
 /**
- * Each operation of both lists needs what it needs alone, and a comparison is a get. A conditional write, as with If-Match, needs no more
- * than the write unless it compares the value.
+ * Each operation of both lists needs what it needs alone, and a comparison is a get. A conditional write, as
+ * with If-Match, needs no more than the write unless it compares the value.
  */
 function refusalOfTransaction(
   permissions: Permissions,
@@ -232,7 +239,9 @@ export function refusalOfKeyspace(name: string): RequestRefusal {
   return { reason: "keyspace", object: name, message: `the user has no access to keyspace ${name}` };
 }
 
-/** Redis' SCAN and KEYS show the names of all keys, whatever patterns the user has. Values are another matter. */
+/**
+ * Redis' SCAN and KEYS show the names of all keys, whatever patterns the user has. Values are another matter.
+ */
 function refusalOfScan(
   permissions: Permissions,
   { start, end, keysOnly }: Extract<ClientRequest, { kind: "scan" }>,
@@ -245,7 +254,10 @@ function refusalOfScan(
   return { reason: "key", object: fromUtf8(start), message };
 }
 
-/** A watcher must be allowed to read every key that it selects. Without filters it selects all keys of all keyspaces. */
+/**
+ * A watcher must be allowed to read every key that it selects. Without filters it selects all keys of all
+ * keyspaces.
+ */
 function authorizeFilters(
   permissions: Permissions,
   filters: readonly KeyFilter[] | undefined,

@@ -1,6 +1,6 @@
 /**
- * Validates a change of a user before it is proposed. These checks may differ between versions. `withRule` may not: all nodes apply it to
- * the log, also to entries of earlier versions.
+ * Validates a change of a user before it is proposed. These checks may differ between versions. `withRule`
+ * may not: all nodes apply it to the log, also to entries of earlier versions.
  */
 import { commandsNamed, type NamedCommand } from "./permissions.ts";
 import { isRedisName } from "./redis-names.ts";

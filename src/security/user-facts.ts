@@ -1,4 +1,7 @@
-/** Users and tokens as the system group agrees on them. All nodes must come to the same result from the same command. */
+/**
+ * Users and tokens as the system group agrees on them. All nodes must come to the same result from the same
+ * command.
+ */
 import { boolean, list, record, type Schema, text, whole } from "../../protocol/schema.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME, faultOfName, newUser, type User, withRule } from "./user.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Combinations of rules that allow more than they seem to. Released programs may rely on them, so nodes warn instead of refusing.
- * SECURITY.md lists them.
+ * Combinations of rules that allow more than they seem to. Released programs may rely on them, so nodes warn
+ * instead of refusing. SECURITY.md lists them.
  */
 import type { AccessRisk } from "../../protocol/client/status-messages.ts";
 import type { Permissions } from "./permissions.ts";

@@ -4,7 +4,10 @@ import { escapeCharacter } from "../lib/printable-text.ts";
 import { sha256 } from "../lib/sha256.ts";
 import type { User } from "./user.ts";
 
-/** Stands for a password: the hash of its hash. It has the form that Redis' tools expect, and nothing can be guessed from it. */
+/**
+ * Stands for a password: the hash of its hash. It has the form that Redis' tools expect, and nothing can be
+ * guessed from it.
+ */
 export function fingerprintOf(hash: string): string {
   return sha256(hash);
 }

@@ -1,6 +1,7 @@
 /**
- * Users, and the rules that change them: those of Redis' ACL SETUSER, and rules about keyspaces. A user is a part of the system group's
- * metadata, so every node must get the same user from the same rules. Passwords come hashed.
+ * Users, and the rules that change them: those of Redis' ACL SETUSER, and rules about keyspaces. A user is a
+ * part of the system group's metadata, so every node must get the same user from the same rules. Passwords
+ * come hashed.
  */
 
 export interface User {
@@ -63,7 +64,10 @@ export function faultOfName(name: string): string | undefined {
   return name.length >= 1 && name.length <= 256 ? undefined : "Usernames must have 1 to 256 characters";
 }
 
-/** The user after a rule, or why the rule is invalid. The result must be the same in all versions: see `rule-validation.ts`. */
+/**
+ * The user after a rule, or why the rule is invalid. The result must be the same in all versions: see
+ * `rule-validation.ts`.
+ */
 export function withRule(user: User, rule: string): User | string {
   if (rule.length > ITEM_CHARACTERS_MAX) return "The rule is too long";
   const changed = afterWord(user, rule) ?? afterSign(user, rule);

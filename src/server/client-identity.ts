@@ -5,7 +5,8 @@ import type { Access, Login } from "../net/access.ts";
 import type { ServerLimits } from "../net/limits.ts";
 
 /**
- * The user for which a client connection acts. Until there is one, the connection gets little: few bytes, little time and few attempts.
+ * The user for which a client connection acts. Until there is one, the connection gets little: few bytes,
+ * little time and few attempts.
  */
 export class ClientIdentity {
   /** A password is being checked. */

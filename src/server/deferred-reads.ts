@@ -4,11 +4,13 @@ import type { ClientRequest, ReadRequest } from "../../protocol/messages.ts";
 export type DeferrableRequest = ReadRequest | Changes;
 
 /**
- * The reads of one connection whose values did not fit into its output. A value's length is known only when it arrives, so a
- * client that asks for a thousand values at once may be sent more than it reads, and more than the node wants to buffer. The
- * connection then drops the value, keeps the request, and sends it again once the client has read enough.
+ * The reads of one connection whose values did not fit into its output. A value's length is known only when
+ * it arrives, so a client that asks for a thousand values at once may be sent more than it reads, and more
+ * than the node wants to buffer. The connection then drops the value, keeps the request, and sends it again
+ * once the client has read enough.
  *
- * A read stays in flight until its value is written. Repeating it therefore does not change the order of commands.
+ * A read stays in flight until its value is written. Repeating it therefore does not change the order of
+ * commands.
  */
 export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
   readonly #deferred = new Map<number, { readonly request: Request; readonly bytes: number }>();

@@ -1,11 +1,13 @@
 /**
- * The node's port. Clients and peers share it, and the first byte of a connection tells the protocol: 0xF1 begins the binary
- * preamble of a client or a peer, anything else is a Redis command. After this handshake the connection belongs to its
- * protocol. The server counts connections, checks their deadlines and closes them when the node stops.
+ * The node's port. Clients and peers share it, and the first byte of a connection tells the protocol: 0xF1
+ * begins the binary preamble of a client or a peer, anything else is a Redis command. After this handshake
+ * the connection belongs to its protocol. The server counts connections, checks their deadlines and closes
+ * them when the node stops.
  *
- * Each protocol has a folder: `binary/`, `redis/`, and `http/` on a port of its own. All three turn bytes into the requests of
- * `protocol/messages.ts`, pass them to the `RequestHandler` (the router), and turn the responses into bytes. For example, the Redis command
- * `GET a`, a binary `get` frame and `GET /v1/keys/a` all become `{ kind: "get", key }`. The server stores no data.
+ * Each protocol has a folder: `binary/`, `redis/`, and `http/` on a port of its own. All three turn bytes
+ * into the requests of `protocol/messages.ts`, pass them to the `RequestHandler` (the router), and turn the
+ * responses into bytes. For example, the Redis command `GET a`, a binary `get` frame and `GET /v1/keys/a` all
+ * become `{ kind: "get", key }`. The server stores no data.
  */
 
 import { ByteWriter } from "../../protocol/cbor.ts";
@@ -66,8 +68,8 @@ export interface Server {
   /** How full the server's queues are: unfinished requests and unread replies. */
   readonly queues: readonly QueueStatus[];
   /**
-   * Stops accepting, answers the requests in flight for at most `stopMsMax`, then closes all connections, those of peers
-   * last. Resolves when the last one is closed.
+   * Stops accepting, answers the requests in flight for at most `stopMsMax`, then closes all connections,
+   * those of peers last. Resolves when the last one is closed.
    */
   stop(): Promise<void>;
 }
@@ -84,9 +86,14 @@ export interface ServerParts {
   readonly redirect?: RedirectMode;
   readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
-  /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
+  /**
+   * Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones.
+   */
   readonly requiresTls?: () => boolean;
-  /** Limits the commands that connections execute themselves, and sends the node's heartbeats from within them. */
+  /**
+   * Limits the commands that connections execute themselves, and sends the node's heartbeats from within
+   * them.
+   */
   readonly work: WorkMeter;
   /** See `DiskReads.isCold`. */
   readonly isDiskCold: () => boolean;
@@ -252,7 +259,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     this.#handshakes.add(connection);
   }
 
-  /** Whether another connection may be opened. At the limit, this closes the oldest connection whose protocol is not known yet. */
+  /**
+   * Whether another connection may be opened. At the limit, this closes the oldest connection whose protocol
+   * is not known yet.
+   */
   #makeRoom(): boolean {
     const { env, limits } = this.#parts;
     if (this.#connections.size < limits.connectionsMax + limits.handshakesMax) return true;
@@ -332,8 +342,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   /**
-   * Sends `reply`, then closes the connection. If too many refused clients have not closed theirs, it is closed at
-   * once: peers must be able to connect.
+   * Sends `reply`, then closes the connection. If too many refused clients have not closed theirs, it is
+   * closed at once: peers must be able to connect.
    */
   #refuse(connection: Connection, reply: Uint8Array): undefined {
     this.#logRefusal(connection);
@@ -393,7 +403,9 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     if (this.#phase === "serving") this.#feed.sweep();
   }
 
-  /** One client may send a large request slowly. All unfinished requests together must not fill the memory. */
+  /**
+   * One client may send a large request slowly. All unfinished requests together must not fill the memory.
+   */
   #boundUnfinishedRequests(): void {
     const { env, limits } = this.#parts;
     let bytes = this.#unfinishedBytes();

@@ -5,8 +5,8 @@ import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 export interface ClusterSettings {
   readonly shards: number;
   /**
-   * `auto`: Raft groups split as the cluster grows. A number: the groups at the bootstrap, which split only on request. Missing: one group
-   * for each shard.
+   * `auto`: Raft groups split as the cluster grows. A number: the groups at the bootstrap, which split only
+   * on request. Missing: one group for each shard.
    */
   readonly groups?: number | "auto";
   /** The number of voters of each shard, if there are enough nodes. */
@@ -67,7 +67,10 @@ export function faultOfLabels(labels: Readonly<Record<string, string>>): string 
   return undefined;
 }
 
-/** The node's capacity relative to the others: its label `weight`, by default 1. `undefined` if the label is invalid. */
+/**
+ * The node's capacity relative to the others: its label `weight`, by default 1. `undefined` if the label is
+ * invalid.
+ */
 export function weightOf({ weight = "1" }: Readonly<Record<string, string>>): number | undefined {
   const number = /^\d{1,3}(\.\d{1,3})?$/.test(weight) ? Number(weight) : Number.NaN;
   return number >= WEIGHT_MIN && number <= WEIGHT_MAX ? number : undefined;

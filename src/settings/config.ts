@@ -1,6 +1,6 @@
 /**
- * The configuration of a node, and limits that concern the node as a whole. `node-settings.ts` has the flags, `timings.ts` the timings;
- * the limits of a single part stand with that part.
+ * The configuration of a node, and limits that concern the node as a whole. `node-settings.ts` has the flags,
+ * `timings.ts` the timings; the limits of a single part stand with that part.
  */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { LogFormat, LogLevel } from "../env/env.ts";
@@ -14,13 +14,18 @@ export interface NodeConfig {
   readonly host: string;
   readonly port: number;
   readonly dataDirectory: string;
-  /** `host:port` where clients and other nodes reach this node, if it differs from the address to listen on. */
+  /**
+   * `host:port` where clients and other nodes reach this node, if it differs from the address to listen on.
+   */
   readonly address?: string | undefined;
   /** `undefined`: the node opens no HTTP port. */
   readonly http?: HttpConfig | undefined;
   /** The failure domains of this node (`host`, `zone`), and its `weight`. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** The initial members of the cluster, sorted by id, this node included. Empty: it is alone, joins a cluster, or belongs to one. */
+  /**
+   * The initial members of the cluster, sorted by id, this node included. Empty: it is alone, joins a
+   * cluster, or belongs to one.
+   */
   readonly members: readonly Member[];
   /** Addresses of nodes of the cluster to join. */
   readonly seeds?: readonly string[];
@@ -37,7 +42,10 @@ export interface NodeConfig {
   readonly groups?: number | "auto" | undefined;
   /** Bandwidth limit of the whole cluster for moving replicas, if it differs from the default. */
   readonly moveMibPerSecond?: number | undefined;
-  /** How long, and within how much disk space, the log keeps changes for watchers, if these differ from the defaults. */
+  /**
+   * How long, and within how much disk space, the log keeps changes for watchers, if these differ from the
+   * defaults.
+   */
   readonly historyMs?: number | undefined;
   readonly historyMib?: number | undefined;
   /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */
@@ -88,18 +96,20 @@ const MIB = 1024 * 1024;
 
 /** How much a leader sends to a follower before it is acknowledged. */
 export interface ReplicationLimits {
-  /** Most bytes of entries in one append. */
+  /** The maximum number of bytes of entries in one append. */
   readonly appendBytesMax: number;
-  /** Most unacknowledged appends to one follower, and their bytes. */
+  /** The maximum number of unacknowledged appends to one follower, and their bytes. */
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
 }
 
 /** How many requests may wait inside a node. */
 export interface WaitingLimits {
-  /** Most writes of a group, and most reads for each of its shards, that wait for a majority. */
+  /**
+   * The maximum number of writes of a group, and of reads for each of its shards, that wait for a majority.
+   */
   readonly requestsMax: number;
-  /** Most bytes of forwarded requests without an answer. */
+  /** The maximum number of bytes of forwarded requests without an answer. */
   readonly forwardedBytesMax: number;
 }
 
@@ -107,15 +117,21 @@ export const DEFAULT_LIMITS = {
   /** An entry that reaches this size is proposed at once; later writes of the turn go into the next entry. */
   entryBytesMax: 1 * MIB,
   waiting: { requestsMax: 65_536, forwardedBytesMax: 256 * MIB },
-  /** Most snapshots that a node sends at the same time. */
+  /** The maximum number of snapshots that a node sends at the same time. */
   snapshotStreamsMax: 2,
   replication: { appendBytesMax: 1 * MIB, inflightAppendsMax: 64, inflightBytesMax: 4 * MIB },
-  /** `gathers`: scans of all shards that this node coordinates. `shardScans`: scans of one shard or group that it serves. */
+  /**
+   * `gathers`: scans of all shards that this node coordinates. `shardScans`: scans of one shard or group that
+   * it serves.
+   */
   scans: {
     gathers: { activeMax: 8, waitingMax: 4096, waitMsMax: 5_000 },
     shardScans: { activeMax: 32, waitingMax: 16_384, waitMsMax: 5_000 },
   },
-  /** Most snapshots that a node keeps for scanning clients. A scan takes one per shard, and one node may lead all shards. */
+  /**
+   * The maximum number of snapshots that a node keeps for scanning clients. A scan takes one per shard, and
+   * one node may lead all shards.
+   */
   readingSnapshotsMax: 16_384,
   /** Requests that this node forwards to leaders, for clients that do not know the shards. */
   forwarding: { retryMs: 20, waitingMax: 65_536 },

@@ -1,6 +1,7 @@
 /**
  * Every setting of a node. A new one needs an entry here and a property of `NodeConfig` (`config.ts`), which
- * `node/command-line/node-arguments.ts` fills; its flag, its key in a configuration file and its help follow from the entry.
+ * `node/command-line/node-arguments.ts` fills; its flag, its key in a configuration file and its help follow
+ * from the entry.
  */
 
 import { isNodeId, type NodeId } from "../../protocol/ids.ts";

@@ -1,4 +1,6 @@
-/** One setting of a node. The flag, the key in a configuration file, the help and the check follow from it. */
+/**
+ * One setting of a node. The flag, the key in a configuration file, the help and the check follow from it.
+ */
 export interface Setting<Value> {
   /** What `--help` shows for the value: the `port` of `--port <port>`. */
   readonly placeholder: string;
@@ -15,12 +17,18 @@ export interface Setting<Value> {
   readonly parse: (text: string) => Value;
 }
 
-/** A value that a setting can't have. `message` continues the name of the setting: `must be a number, found "x"`. */
+/**
+ * A value that a setting can't have. `message` continues the name of the setting: `must be a number, found
+ * "x"`.
+ */
 export class SettingError extends Error {
   override readonly name = "SettingError";
 }
 
-/** The flag of a setting, without its dashes: `tickMs` is `tick-ms`. It is also the key in a configuration file. */
+/**
+ * The flag of a setting, without its dashes: `tickMs` is `tick-ms`. It is also the key in a configuration
+ * file.
+ */
 export function flagOf(key: string): string {
   return key.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
 }

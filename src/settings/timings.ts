@@ -1,6 +1,6 @@
 /**
- * The timings of a node. Users set those of `TIMING_SETTINGS`; `timingsOf` derives what the parts of a node need. Nothing adapts by
- * itself: an operator knows the network and the disks.
+ * The timings of a node. Users set those of `TIMING_SETTINGS`; `timingsOf` derives what the parts of a node
+ * need. Nothing adapts by itself: an operator knows the network and the disks.
  */
 import { assert } from "../lib/assert.ts";
 import { isLeaseSafe } from "../raft/lease.ts";
@@ -128,14 +128,17 @@ export function faultOfTimings(options: TimingOptions): string | undefined {
 }
 
 /**
- * How long a follower that has heard its leader certainly votes for no other node. It counts whole ticks. The first one may come at
- * once, and a timer may fire up to a millisecond early.
+ * How long a follower that has heard its leader certainly votes for no other node. It counts whole ticks. The
+ * first one may come at once, and a timer may fire up to a millisecond early.
  */
 function promiseMsOf({ electionTimeoutMs, tickMs }: TimingOptions): number {
   return (electionTimeoutMs / tickMs - 1) * (tickMs - 1);
 }
 
-/** A lease that a slow clock of the leader measures must end before a promise that a fast clock of a voter measures. */
+/**
+ * A lease that a slow clock of the leader measures must end before a promise that a fast clock of a voter
+ * measures.
+ */
 function leaseMsOf(options: TimingOptions): number {
   const { leaseDriftPercent: drift } = options;
   return drift === 0 ? 0 : Math.floor(promiseMsOf(options) * (1 - (2 * drift) / 100));
@@ -148,9 +151,15 @@ export interface NodeTimings {
   readonly heartbeatTicks: number;
   /** A follower that hears no leader for this many ticks, or a few more, starts an election. */
   readonly electionTicks: number;
-  /** A group without requests for this many ticks becomes quiescent: it sends no heartbeats until the next request. */
+  /**
+   * A group without requests for this many ticks becomes quiescent: it sends no heartbeats until the next
+   * request.
+   */
   readonly quiesceTicks: number;
-  /** Quiescent groups take a leader for dead after this silence: about when a group with heartbeats would notice. */
+  /**
+   * Quiescent groups take a leader for dead after this silence: about when a group with heartbeats would
+   * notice.
+   */
   readonly silentLeaderMs: number;
   /** How long a request may wait inside a node. */
   readonly requestTimeoutMs: number;
@@ -166,11 +175,13 @@ export interface NodeTimings {
   readonly lostAfterMs: number;
   /** Interval of new attempts to write to a full disk. */
   readonly diskFullRetryMs: number;
-  /** Most time for handing over leaderships when a node stops. */
+  /** The maximum time for handing over leaderships when a node stops. */
   readonly handoverMs: number;
   /** The preferred leaders of a new cluster campaign this long after a majority is connected. */
   readonly settleMs: number;
-  /** A node gives up its leaderships after one log sync this slow, or when most syncs take a quarter of it. */
+  /**
+   * A node gives up its leaderships after one log sync this slow, or when most syncs take a quarter of it.
+   */
   readonly slowSyncMs: number;
   /** A node takes leaderships back after this long without a slow sync. */
   readonly calmMs: number;

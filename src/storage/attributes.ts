@@ -1,5 +1,6 @@
 /**
- * The attributes that are stored with a value, in the encoding that batches, memtables, tables and the value cache share.
+ * The attributes that are stored with a value, in the encoding that batches, memtables, tables and the value
+ * cache share.
  *
  *     kind byte  = bits 0-1: 0 tombstone, 1 value, 2 value that expires; bit 2: collection; bits 3-5: bytes of the revision
  *     attributes = u64 time of expiry if the value expires, then the revision, little-endian
@@ -11,9 +12,14 @@ import { readU32, readU64, writeU32, writeU64 } from "./encoding.ts";
 export interface Attributes {
   /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. */
   expiresAt: number;
-  /** The writer's version number of the value; 0: none. The engine never expires a value with a revision: its writer deletes it. */
+  /**
+   * The writer's version number of the value; 0: none. The engine never expires a value with a revision: its
+   * writer deletes it.
+   */
   revision: number;
-  /** Whether the value is the metadata of a collection rather than a string. The engine does not interpret it. */
+  /**
+   * Whether the value is the metadata of a collection rather than a string. The engine does not interpret it.
+   */
   isCollection: boolean;
 }
 

@@ -1,11 +1,11 @@
 /**
- * Checkpoints: a directory that is an independent store with the data of another one at one moment. Tables never
- * change, so the checkpoint shares them by hard links, and has its own manifest. The two stores are independent from
- * then on; a table's space is freed when its last link is removed.
+ * Checkpoints: a directory that is an independent store with the data of another one at one moment. Tables
+ * never change, so the checkpoint shares them by hard links, and has its own manifest. The two stores are
+ * independent from then on; a table's space is freed when its last link is removed.
  *
- * A checkpoint is made in `DIR.tmp`, synced, and renamed when it is complete. So `DIR` either exists completely or
- * not at all, whenever the power fails. The next checkpoint with the same target replaces what an interrupted one
- * left in `DIR.tmp`. A lock in it keeps two checkpoints with the same target apart.
+ * A checkpoint is made in `DIR.tmp`, synced, and renamed when it is complete. So `DIR` either exists
+ * completely or not at all, whenever the power fails. The next checkpoint with the same target replaces what
+ * an interrupted one left in `DIR.tmp`. A lock in it keeps two checkpoints with the same target apart.
  */
 import { dirname, resolve } from "node:path";
 import { type Clock, FileError, type FileSystem } from "../env/env.ts";
@@ -19,10 +19,10 @@ import { messageOf, StorageError } from "./storage-error.ts";
 const LINKS_PER_TURN = 32;
 
 /**
- * Makes `directory` a store with the tables of `state`. They are files of the store in `source`, and must not be
- * removed until this settles. All or nothing, and durable when it resolves. Rejects with `LOCKED` while the same
- * checkpoint is being made, and with a `FileError`: `EEXIST` if `directory` exists, `EXDEV` if it is on another file
- * system, `ENOSPC`.
+ * Makes `directory` a store with the tables of `state`. They are files of the store in `source`, and must not
+ * be removed until this settles. All or nothing, and durable when it resolves. Rejects with `LOCKED` while
+ * the same checkpoint is being made, and with a `FileError`: `EEXIST` if `directory` exists, `EXDEV` if it is
+ * on another file system, `ENOSPC`.
  */
 export async function writeCheckpoint(
   env: { readonly fs: FileSystem; readonly clock: Clock },

@@ -1,6 +1,6 @@
 /**
- * Encoding of numbers and bytes in all file formats, little-endian. The caller guarantees that offsets are in range:
- * on these paths, a bounds check or a checksum comes first.
+ * Encoding of numbers and bytes in all file formats, little-endian. The caller guarantees that offsets are in
+ * range: on these paths, a bounds check or a checksum comes first.
  */
 
 import { broken } from "../lib/assert.ts";
@@ -30,8 +30,8 @@ export function writeU64(bytes: Uint8Array, at: number, value: number): void {
 }
 
 /**
- * One BigInt and its halves, the low half first, as on all machines that Bun supports. Arithmetic would allocate a
- * new BigInt at every step.
+ * One BigInt and its halves, the low half first, as on all machines that Bun supports. Arithmetic would
+ * allocate a new BigInt at every step.
  */
 const whole = new BigUint64Array(1);
 const halves = new Uint32Array(whole.buffer);

@@ -1,7 +1,7 @@
 /**
  * The interface of the storage engine: an ordered map from byte strings to byte strings, with atomic batches,
- * snapshots and ordered scans. `lsm.ts` implements it; `test/support/storage/memory-engine.ts` is the oracle that
- * tests compare it with.
+ * snapshots and ordered scans. `lsm.ts` implements it; `test/support/storage/memory-engine.ts` is the oracle
+ * that tests compare it with.
  */
 
 import type { Random } from "../lib/prng.ts";
@@ -11,18 +11,20 @@ import type { RangeEstimate } from "./range-estimate.ts";
 import type { DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
 
 /**
- * An ordered list of operations that take effect together. A later operation wins. `clear` makes the batch reusable.
- * A call with an invalid argument throws (`TypeError`, or `INVALID` for what is too long) and leaves the batch
- * unchanged.
+ * An ordered list of operations that take effect together. A later operation wins. `clear` makes the batch
+ * reusable. A call with an invalid argument throws (`TypeError`, or `INVALID` for what is too long) and
+ * leaves the batch unchanged.
  */
 export interface PlainBatch {
   /**
-   * Copies both. `expiresAt` is the time from which the value is gone, in milliseconds since the Unix epoch; 0, the
-   * default, means never. The reader passes the current time, or `Engine.advanceTime` sets it.
+   * Copies both. `expiresAt` is the time from which the value is gone, in milliseconds since the Unix epoch;
+   * 0, the default, means never. The reader passes the current time, or `Engine.advanceTime` sets it.
    */
   put(key: Uint8Array, value: Uint8Array, expiresAt?: number): void;
   delete(key: Uint8Array): void;
-  /** Deletes all keys from `gte` up to, but not including, `lt`. An empty range deletes nothing. Copies both. */
+  /**
+   * Deletes all keys from `gte` up to, but not including, `lt`. An empty range deletes nothing. Copies both.
+   */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
   clear(): void;
   /** Number of operations. */
@@ -34,8 +36,8 @@ export interface PlainBatch {
 /** A batch whose values may have all `Attributes`. The embedded store offers only `PlainBatch`. */
 export interface WriteBatch extends PlainBatch {
   /**
-   * `revision` is a non-negative safe integer; 0, the default, means none. A value with a revision outlives `expiresAt`, until its writer
-   * deletes it. A batch with a revision or a collection is for
+   * `revision` is a non-negative safe integer; 0, the default, means none. A value with a revision outlives
+   * `expiresAt`, until its writer deletes it. A batch with a revision or a collection is for
    * writers that have their own log: `Engine.write` rejects it with `INVALID` unless `wal` is false.
    */
   put(
@@ -62,13 +64,17 @@ export interface ScanRange {
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly snapshot?: Snapshot | undefined;
-  /** Skips values that expire at or before this time (milliseconds). The store's own time counts if it is later. */
+  /**
+   * Skips values that expire at or before this time (milliseconds). The store's own time counts if it is
+   * later.
+   */
   readonly now?: number | undefined;
   /** Values are not read; the iterator's `value` is empty. */
   readonly keysOnly?: boolean;
   /**
-   * Stops the scan after about this many deleted keys in a row, so that the caller can do other work first; see
-   * `EngineIterator.isInterrupted`. A scan of the past can't be interrupted: it would begin again each time.
+   * Stops the scan after about this many deleted keys in a row, so that the caller can do other work first;
+   * see `EngineIterator.isInterrupted`. A scan of the past can't be interrupted: it would begin again each
+   * time.
    */
   readonly deletedKeysMax?: number;
 }
@@ -80,21 +86,21 @@ export interface Snapshot extends Disposable {
 }
 
 /**
- * A position in an ordered scan. It pins what it reads: use `using` or call `close`. `key` and `value` are borrowed:
- * valid until the next `next()`, `seek()` or `close()`.
+ * A position in an ordered scan. It pins what it reads: use `using` or call `close`. `key` and `value` are
+ * borrowed: valid until the next `next()`, `seek()` or `close()`.
  */
 export interface PlainIterator extends Disposable {
   /**
-   * Moves to the next entry; the first call moves to the first one. Returns false at the end. The end also closes the
-   * iterator, unless `seek` was called.
+   * Moves to the next entry; the first call moves to the first one. Returns false at the end. The end also
+   * closes the iterator, unless `seek` was called.
    */
   next(): boolean;
   /**
-   * Repositions the iterator within its range, in either direction. The next `next()` moves to the first entry at or
-   * after `key`; in a reverse scan, to the last one at or before it. The limit starts again. The iterator still reads
-   * the store as it was when the iterator was made. Repeated seeks cost less than an iterator for each. After the
-   * first `seek` only `close` closes the iterator. Throws `INVALID` if it is closed. `CORRUPT` and `FileError` close
-   * it.
+   * Repositions the iterator within its range, in either direction. The next `next()` moves to the first
+   * entry at or after `key`; in a reverse scan, to the last one at or before it. The limit starts again. The
+   * iterator still reads the store as it was when the iterator was made. Repeated seeks cost less than an
+   * iterator for each. After the first `seek` only `close` closes the iterator. Throws `INVALID` if it is
+   * closed. `CORRUPT` and `FileError` close it.
    */
   seek(key: Uint8Array): void;
   readonly key: Uint8Array;
@@ -102,7 +108,8 @@ export interface PlainIterator extends Disposable {
   /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. Not borrowed. */
   readonly expiresAt: number;
   /**
-   * The key is `keyBytes[keyStart, keyEnd)`, and the value likewise: for hot loops that avoid a view for each entry.
+   * The key is `keyBytes[keyStart, keyEnd)`, and the value likewise: for hot loops that avoid a view for each
+   * entry.
    */
   readonly keyBytes: Uint8Array;
   readonly keyStart: number;
@@ -111,11 +118,14 @@ export interface PlainIterator extends Disposable {
   readonly valueStart: number;
   readonly valueEnd: number;
   /**
-   * `next` returned false because of `ScanRange.deletedKeysMax`. Another iterator skips the deleted keys that this one
-   * has stepped over, so it gets further.
+   * `next` returned false because of `ScanRange.deletedKeysMax`. Another iterator skips the deleted keys that
+   * this one has stepped over, so it gets further.
    */
   readonly isInterrupted: boolean;
-  /** On a node: whether reads from the disk have blocked the event loop for so long that the caller should continue in a later turn. */
+  /**
+   * On a node: whether reads from the disk have blocked the event loop for so long that the caller should
+   * continue in a later turn.
+   */
   readonly shouldYield?: boolean;
   close(): void;
 }
@@ -125,22 +135,24 @@ export interface EngineIterator extends PlainIterator, Readonly<Attributes> {}
 
 export interface WriteOptions {
   /**
-   * Wait until the write is durable (default true). An unsynced write has reached the operating system when its
-   * promise resolves, so it survives a crash of the process. It survives a power loss only after a later synced write
-   * or a `flush`. A power loss takes the last unsynced writes, never an earlier one before a later one.
+   * Wait until the write is durable (default true). An unsynced write has reached the operating system when
+   * its promise resolves, so it survives a crash of the process. It survives a power loss only after a later
+   * synced write or a `flush`. A power loss takes the last unsynced writes, never an earlier one before a
+   * later one.
    */
   readonly sync?: boolean;
   /**
-   * Write to the log (default true). A write without it becomes visible in call order, but durable only with the next
-   * `flush`, even if later logged writes survive a crash.
+   * Write to the log (default true). A write without it becomes visible in call order, but durable only with
+   * the next `flush`, even if later logged writes survive a crash.
    */
   readonly wal?: boolean;
 }
 
 /**
- * For users that keep their own log (the Raft groups): tells them which writes are durable in tables. Before a
- * memtable is sealed, `beforeSeal` may add a description of it (applied indexes, sessions), atomically with its
- * content. `flushed` is called with the same number once the memtable's table and all earlier ones are durable.
+ * For users that keep their own log (the Raft groups): tells them which writes are durable in tables. Before
+ * a memtable is sealed, `beforeSeal` may add a description of it (applied indexes, sessions), atomically with
+ * its content. `flushed` is called with the same number once the memtable's table and all earlier ones are
+ * durable.
  */
 export interface SealListener {
   beforeSeal(seal: number, batch: WriteBatch): void;
@@ -163,7 +175,9 @@ export interface EngineStats {
   readonly sealedMemtables: number;
   readonly tables: number;
   readonly tableBytes: number;
-  /** By level, from 0: tables, their bytes, and how many times a `get` looked into one, bloom filter included. */
+  /**
+   * By level, from 0: tables, their bytes, and how many times a `get` looked into one, bloom filter included.
+   */
   readonly tablesPerLevel: readonly number[];
   readonly bytesPerLevel: readonly number[];
   readonly readsPerLevel: readonly number[];
@@ -179,7 +193,10 @@ export interface EngineStats {
   readonly compactionDebt: number;
   /** Bytes written by flushes and compactions per byte flushed, since the store was opened. */
   readonly writeAmplification: number;
-  /** Bytes of all tables per byte of the deepest non-empty level: an upper bound for overwritten and deleted data. */
+  /**
+   * Bytes of all tables per byte of the deepest non-empty level: an upper bound for overwritten and deleted
+   * data.
+   */
   readonly spaceAmplification: number;
   /** Bytes of the log up to its last record, and of the spare files kept for reuse. */
   readonly walBytes: number;
@@ -187,7 +204,10 @@ export interface EngineStats {
   readonly blockCacheBytes: number;
   readonly blockCacheHits: number;
   readonly blockCacheMisses: number;
-  /** How often a `get` consulted a bloom filter, and how often the filter excluded the key, which saved reading a block. */
+  /**
+   * How often a `get` consulted a bloom filter, and how often the filter excluded the key, which saved
+   * reading a block.
+   */
   readonly filterChecks: number;
   readonly filterNegatives: number;
   /** How many deleted and expired keys scans have stepped over since the store was opened. */
@@ -196,8 +216,8 @@ export interface EngineStats {
   /** Why writers are slowed down or stopped now, unless the disk is full. */
   readonly pressureCause: StallCause | undefined;
   /**
-   * How many groups of logged writes were slowed down since the store was opened, and for how many milliseconds in
-   * total.
+   * How many groups of logged writes were slowed down since the store was opened, and for how many
+   * milliseconds in total.
    */
   readonly writeDelays: number;
   readonly writeDelayMs: number;
@@ -214,10 +234,11 @@ export interface DurableEngine extends Engine {
   /** A batch for the embedded store: `put` ignores further arguments, such as those that `forEach` passes. */
   newPlainBatch(): PlainBatch;
   /**
-   * Makes `directory` an independent store with everything written so far, durably. Both stores share the table files
-   * by hard links, so `directory` must be on the store's file system; it must not exist. Leftovers of an interrupted
-   * checkpoint in `directory.tmp` are replaced. Writes continue meanwhile. All or nothing: rejects with a `FileError`
-   * (`EEXIST`, `EXDEV`, `ENOSPC`), with `LOCKED` if the same checkpoint is already being made, or as `flush` does.
+   * Makes `directory` an independent store with everything written so far, durably. Both stores share the
+   * table files by hard links, so `directory` must be on the store's file system; it must not exist.
+   * Leftovers of an interrupted checkpoint in `directory.tmp` are replaced. Writes continue meanwhile. All or
+   * nothing: rejects with a `FileError` (`EEXIST`, `EXDEV`, `ENOSPC`), with `LOCKED` if the same checkpoint
+   * is already being made, or as `flush` does.
    */
   checkpoint(directory: string): Promise<void>;
 }
@@ -227,9 +248,10 @@ export interface Engine {
   /** Applies a batch atomically through the WAL. Resolves when it is visible and, with `sync`, durable. */
   write(batch: WriteBatch, options?: WriteOptions): Promise<void>;
   /**
-   * Applies a batch atomically to the memtable only, at once: for writers whose own log is the WAL. It becomes
-   * durable when the memtable is flushed. Never blocks, so check `pressure` before accepting more work. Never seals a
-   * memtable: only the writer knows when its own state matches what it has written, and then calls `sealIfFull`.
+   * Applies a batch atomically to the memtable only, at once: for writers whose own log is the WAL. It
+   * becomes durable when the memtable is flushed. Never blocks, so check `pressure` before accepting more
+   * work. Never seals a memtable: only the writer knows when its own state matches what it has written, and
+   * then calls `sealIfFull`.
    */
   writeUnlogged(batch: WriteBatch): void;
   /**
@@ -238,14 +260,19 @@ export interface Engine {
    */
   sealIfFull(heldBytes?: number): void;
   /**
-   * The value, or `undefined`. A value that expires at or before `now` (milliseconds), or the store's own time, is
-   * gone. Borrowed: valid until the next call into the engine or an iterator, and only within the caller's
-   * synchronous step, since memtables come and go in between. Copy it to keep it.
+   * The value, or `undefined`. A value that expires at or before `now` (milliseconds), or the store's own
+   * time, is gone. Borrowed: valid until the next call into the engine or an iterator, and only within the
+   * caller's synchronous step, since memtables come and go in between. Copy it to keep it.
    */
   getSync(key: Uint8Array, snapshot?: Snapshot, now?: number): Uint8Array | undefined;
-  /** Like `getSync`, with the value's attributes. The object is reused, and borrowed for as long as the value. */
+  /**
+   * Like `getSync`, with the value's attributes. The object is reused, and borrowed for as long as the value.
+   */
   getEntry(key: Uint8Array, snapshot?: Snapshot, now?: number): StoredEntry | undefined;
-  /** Like `getEntry`, but with `disk` it does not wait for the disk: it starts a fetch instead. See `DiskReads.takeWait`. */
+  /**
+   * Like `getEntry`, but with `disk` it does not wait for the disk: it starts a fetch instead. See
+   * `DiskReads.takeWait`.
+   */
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined | typeof NOT_IN_MEMORY;
   readonly disk?: DiskReads | undefined;
   /**
@@ -253,44 +280,48 @@ export interface Engine {
    */
   trace(key: Uint8Array, now?: number): KeyTrace;
   /**
-   * The entries in a range as they are now, or were at its snapshot. Throws `INVALID` for contradictory bounds and,
-   * like `getSync`, for a released snapshot. Moving the iterator throws `CORRUPT` or `FileError`, which ends it.
+   * The entries in a range as they are now, or were at its snapshot. Throws `INVALID` for contradictory
+   * bounds and, like `getSync`, for a released snapshot. Moving the iterator throws `CORRUPT` or `FileError`,
+   * which ends it.
    */
   iterate(range: ScanRange): EngineIterator;
   /**
-   * `iterate` first sorts the entries that were written since the last scan. This does a part of that work, up to `entriesMax` entries
-   * of each memtable, and returns whether none is left.
+   * `iterate` first sorts the entries that were written since the last scan. This does a part of that work,
+   * up to `entriesMax` entries of each memtable, and returns whether none is left.
    */
   prepareScan(entriesMax: number): boolean;
-  /** Estimates the keys in [gte, lt). The first call for a range may read a few blocks of each table that extends beyond it. */
+  /**
+   * Estimates the keys in [gte, lt). The first call for a range may read a few blocks of each table that
+   * extends beyond it.
+   */
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate;
   /**
-   * A place in [gte, lt) at which to begin a sample, chosen about evenly among the stored bytes. It need not be a key that exists.
-   * `undefined`: the start of the range.
+   * A place in [gte, lt) at which to begin a sample, chosen about evenly among the stored bytes. It need not
+   * be a key that exists. `undefined`: the start of the range.
    */
   randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined;
   snapshot(): Snapshot;
   /**
-   * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later reads
-   * are at that time or later, so compactions may drop what has expired by then. The time is not stored: after a
-   * restart it is 0, and nothing has expired. `afterFlush`: the time that the caller will set once what is written so
-   * far is in tables. If enough has expired by then, the engine soon flushes.
+   * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later
+   * reads are at that time or later, so compactions may drop what has expired by then. The time is not
+   * stored: after a restart it is 0, and nothing has expired. `afterFlush`: the time that the caller will set
+   * once what is written so far is in tables. If enough has expired by then, the engine soon flushes.
    */
   advanceTime(now: number, afterFlush?: number): void;
   /**
-   * Sets the store's own time back; a later time is ignored. For data written from now on whose clock is behind that
-   * of earlier data. Expired values that a compaction has dropped stay dropped, so readers of the earlier data must
-   * keep passing `now`.
+   * Sets the store's own time back; a later time is ignored. For data written from now on whose clock is
+   * behind that of earlier data. Expired values that a compaction has dropped stay dropped, so readers of the
+   * earlier data must keep passing `now`.
    */
   rewindTime(now: number): void;
   /** Seals the memtable. Resolves when all writes that were begun, logged or not, are in durable tables. */
   flush(): Promise<void>;
   /**
-   * Flushes, then merges all tables of the span into the deepest level that has any of it. This frees the space of
-   * what was deleted, overwritten or expired at the store's time, except what a snapshot still sees. Without a span
-   * it compacts the whole store. Tables with nothing to merge or drop stay as they are. Reads, writes and other
-   * compactions continue meanwhile. Rejects as `flush` does, and with `CLOSED` if the store is closed meanwhile;
-   * finished steps stay.
+   * Flushes, then merges all tables of the span into the deepest level that has any of it. This frees the
+   * space of what was deleted, overwritten or expired at the store's time, except what a snapshot still sees.
+   * Without a span it compacts the whole store. Tables with nothing to merge or drop stay as they are. Reads,
+   * writes and other compactions continue meanwhile. Rejects as `flush` does, and with `CLOSED` if the store
+   * is closed meanwhile; finished steps stay.
    */
   compact(span?: KeySpan): Promise<void>;
   /** Whether writers should slow down or stop because flushes or compactions are behind. */
@@ -303,9 +334,9 @@ export interface Engine {
   readonly readOnlyReason: string | undefined;
   stats(): EngineStats;
   /**
-   * Waits for background work, syncs the WAL and unlocks the directory. Unlogged writes that were not flushed are
-   * lost. Close iterators first. An open one keeps working only until the directory is opened again, which removes
-   * the files that only it needs.
+   * Waits for background work, syncs the WAL and unlocks the directory. Unlogged writes that were not flushed
+   * are lost. Close iterators first. An open one keeps working only until the directory is opened again,
+   * which removes the files that only it needs.
    */
   close(): Promise<void>;
 }

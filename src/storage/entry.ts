@@ -1,6 +1,6 @@
 /**
- * Entries and their order in the engine: by key, and versions of a key from the newest (highest sequence number) to
- * the oldest. So the first version that a reader may see is the one that counts.
+ * Entries and their order in the engine: by key, and versions of a key from the newest (highest sequence
+ * number) to the oldest. So the first version that a reader may see is the one that counts.
  */
 
 import type { Attributes } from "./attributes.ts";
@@ -12,8 +12,8 @@ export const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER;
 export const NO_BYTES = new Uint8Array(0);
 
 /**
- * One version of a key. Its bytes are places in arrays, so that moving a cursor allocates nothing. `keyBytes` may be
- * overwritten by the cursor's next move, `valueBytes` by the move after that.
+ * One version of a key. Its bytes are places in arrays, so that moving a cursor allocates nothing. `keyBytes`
+ * may be overwritten by the cursor's next move, `valueBytes` by the move after that.
  */
 export class Entry implements Attributes {
   keyBytes: Uint8Array = NO_BYTES;
@@ -31,8 +31,9 @@ export class Entry implements Attributes {
 }
 
 /**
- * Whether a read finds nothing, given the newest entry of the key that it may see: a tombstone, a value that has
- * expired at `now`, or an entry older than the range tombstone with the sequence number `coveringSequence` (0: none).
+ * Whether a read finds nothing, given the newest entry of the key that it may see: a tombstone, a value that
+ * has expired at `now`, or an entry older than the range tombstone with the sequence number
+ * `coveringSequence` (0: none).
  */
 export function isGone(entry: Entry, coveringSequence: number, now: number): boolean {
   return entry.tombstone || entry.sequence < coveringSequence || hasExpired(entry, now);

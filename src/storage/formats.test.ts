@@ -1,4 +1,7 @@
-/** Checks that the code writes the examples in `docs/internals/formats` byte for byte. `UPDATE_FORMATS=1` rewrites them. */
+/**
+ * Checks that the code writes the examples in `docs/internals/formats` byte for byte. `UPDATE_FORMATS=1`
+ * rewrites them.
+ */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { inlineBackground } from "../../test/support/inline-background.ts";
@@ -66,7 +69,10 @@ async function exampleManifest(): Promise<{ manifest: Uint8Array; current: Uint8
   return { manifest: fs.readFile("/d/000005.manifest"), current: fs.readFile("/d/CURRENT") };
 }
 
-/** As in `xxd`: offset, 16 bytes, and what of them is printable ASCII, but for the backquote that would end the example. */
+/**
+ * As in `xxd`: offset, 16 bytes, and what of them is printable ASCII, but for the backquote that would end
+ * the example.
+ */
 function dump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {

@@ -1,12 +1,13 @@
 /**
- * Heads of sorted keys: four bytes of each, behind the prefix that all of them share, in one array. A binary search in the keys
- * themselves fetches one or two lines of the processor's cache for each step. So indexes, blocks and runs of tables search the heads,
- * and read whole keys only where several have the same head.
+ * Heads of sorted keys: four bytes of each, behind the prefix that all of them share, in one array. A binary
+ * search in the keys themselves fetches one or two lines of the processor's cache for each step. So indexes,
+ * blocks and runs of tables search the heads, and read whole keys only where several have the same head.
  */
 
 /**
- * The first four bytes of `bytes[start, end)`, padded with zeros, as a number: the order of heads is that of the keys. It is a
- * signed 32-bit integer, because comparing those takes half the time of comparing unsigned ones.
+ * The first four bytes of `bytes[start, end)`, padded with zeros, as a number: the order of heads is that of
+ * the keys. It is a signed 32-bit integer, because comparing those takes half the time of comparing unsigned
+ * ones.
  */
 export function keyHead(bytes: Uint8Array, start: number, end: number): number {
   let value = 0;
@@ -38,8 +39,8 @@ export function firstHead(heads: Int32Array, start: number, end: number, sought:
 }
 
 /**
- * Compares `key` with keys that share the prefix `bytes[at, at + length)`. 0: it has the prefix, too. A key that ends within the prefix
- * sorts before all of them.
+ * Compares `key` with keys that share the prefix `bytes[at, at + length)`. 0: it has the prefix, too. A key
+ * that ends within the prefix sorts before all of them.
  */
 export function orderByPrefix(bytes: Uint8Array, at: number, length: number, key: Uint8Array): number {
   for (let i = 0; i < length; i++) {

@@ -1,7 +1,7 @@
 /**
- * Key ranges of tables: whether a table can hold a key, and whether two tables overlap. Always use these functions. A
- * table that ends with a range tombstone does not include its largest key (`largestKeyIncluded` is false); ignoring
- * that would let tables of a level overlap, or lose what they hide.
+ * Key ranges of tables: whether a table can hold a key, and whether two tables overlap. Always use these
+ * functions. A table that ends with a range tombstone does not include its largest key (`largestKeyIncluded`
+ * is false); ignoring that would let tables of a level overlap, or lose what they hide.
  */
 import { compareBytes } from "../lib/bytes.ts";
 
@@ -51,8 +51,8 @@ export function rangeOf(ranges: readonly KeyRange[]): KeyRange {
 }
 
 /**
- * The index of the first of `ranges` (disjoint, sorted) that does not end before `key`; `ranges.length` if there is
- * none.
+ * The index of the first of `ranges` (disjoint, sorted) that does not end before `key`; `ranges.length` if
+ * there is none.
  */
 export function firstNotBefore(ranges: readonly KeyRange[], key: Uint8Array): number {
   let low = 0;

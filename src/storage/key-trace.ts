@@ -13,7 +13,10 @@ export interface KeyTraceStep {
   readonly verdict: KeyVerdict;
 }
 
-/** The places in the order of the search, up to the one that decides. For a key that does not exist, all of them. */
+/**
+ * The places in the order of the search, up to the one that decides. For a key that does not exist, all of
+ * them.
+ */
 export interface KeyTrace {
   readonly steps: readonly KeyTraceStep[];
   /** Length of the value; `undefined` if there is none. */
@@ -28,8 +31,8 @@ export function settles(verdict: KeyVerdict): boolean {
 }
 
 /**
- * The verdict of a place, given its newest entry of the key and the sequence number of the newest range tombstone
- * over the key (0: none).
+ * The verdict of a place, given its newest entry of the key and the sequence number of the newest range
+ * tombstone over the key (0: none).
  */
 export function verdictOf(entry: Entry | undefined, coveringSequence: number, now: number): KeyVerdict {
   if (entry === undefined) return coveringSequence === 0 ? "nothing" : "range deleted";

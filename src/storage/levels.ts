@@ -2,8 +2,8 @@
  * The current tables of the store by level, and reads from them. A change replaces the whole `Version`, so an
  * iterator keeps the tables that it started with.
  *
- * Tables are reference-counted: the engine holds every table that the manifest names, an iterator those that it
- * reads. The file of a dropped table is removed when its last holder releases it.
+ * Tables are reference-counted: the engine holds every table that the manifest names, an iterator those that
+ * it reads. The file of a dropped table is removed when its last holder releases it.
  */
 
 import { FileError } from "../env/env.ts";
@@ -61,8 +61,8 @@ export class Levels {
   }
 
   /**
-   * Calls `done` when gets have looked into tables of level 0 `count` times more. A seek of an iterator counts as several.
-   * Replaces what an earlier call has asked for.
+   * Calls `done` when gets have looked into tables of level 0 `count` times more. A seek of an iterator
+   * counts as several. Replaces what an earlier call has asked for.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;
@@ -74,8 +74,8 @@ export class Levels {
   }
 
   /**
-   * Applies a durable manifest edit. A table that is both removed and added has moved to another level, and keeps its
-   * file and its reader.
+   * Applies a durable manifest edit. A table that is both removed and added has moved to another level, and
+   * keeps its file and its reader.
    */
   change(added: readonly TableMeta[], removed: readonly number[]): void {
     const gone = new Map<number, Table | undefined>(removed.map((number) => [number, undefined]));
@@ -106,9 +106,10 @@ export class Levels {
   }
 
   /**
-   * The value of `key` in the tables at `sequence` and the time `now`; `undefined` if there is none. Borrowed until
-   * the next block is read. The first table with an entry or a range tombstone for the key decides, because deeper
-   * tables are older for every key. `hash`: the key's `bloomHash`. `attributes` receives those of the value.
+   * The value of `key` in the tables at `sequence` and the time `now`; `undefined` if there is none. Borrowed
+   * until the next block is read. The first table with an entry or a range tombstone for the key decides,
+   * because deeper tables are older for every key. `hash`: the key's `bloomHash`. `attributes` receives those
+   * of the value.
    */
   get(
     key: Uint8Array,
@@ -127,8 +128,8 @@ export class Levels {
     const { valueBytes, valueStart, valueEnd } = entry;
     if (isLatest) this.#values.found(key, hash, entry);
     copyAttributes(entry, attributes);
-    // The first view of a block makes JavaScriptCore allocate a buffer object for it, which costs more than copying a
-    // few kilobytes.
+    // The first view of a block makes JavaScriptCore allocate a buffer object for it, which costs more than
+    // copying a few kilobytes.
     return valueEnd - valueStart <= VIEW_BYTES_MIN
       ? valueBytes.slice(valueStart, valueEnd)
       : valueBytes.subarray(valueStart, valueEnd);
@@ -160,8 +161,8 @@ export class Levels {
   };
 
   /**
-   * Appends to `steps` the places where `get` looks, and returns the entry that decides. Borrowed like that of
-   * `TableReader.get`.
+   * Appends to `steps` the places where `get` looks, and returns the entry that decides. Borrowed like that
+   * of `TableReader.get`.
    */
   trace(key: Uint8Array, now: number, steps: KeyTraceStep[]): Entry | undefined {
     const hash = bloomHash(key);
@@ -179,8 +180,8 @@ export class Levels {
   }
 
   /**
-   * Estimate of the bytes that the versions of `key` take in tables: the average entry of each table that probably has
-   * the key.
+   * Estimate of the bytes that the versions of `key` take in tables: the average entry of each table that
+   * probably has the key.
    */
   bytesOf(key: Uint8Array): number {
     const hash = bloomHash(key);
@@ -224,7 +225,9 @@ export class Levels {
     }
   }
 
-  /** Estimate of the bytes that range tombstones hide in tables whose entries are all older than `sequence`. */
+  /**
+   * Estimate of the bytes that range tombstones hide in tables whose entries are all older than `sequence`.
+   */
   bytesHiddenBy({ starts, ends }: FragmentedTombstones, sequence: number): number {
     let bytes = 0;
     for (const [i, start] of starts.entries()) {
@@ -291,8 +294,8 @@ export class Levels {
 const NO_TABLES: readonly (readonly Table[])[] = Array.from({ length: LEVELS }, () => []);
 
 /**
- * The tables at one moment: level 0 newest first, the others by key. Immutable. Iterators hold a version, and a
- * version holds its tables.
+ * The tables at one moment: level 0 newest first, the others by key. Immutable. Iterators hold a version, and
+ * a version holds its tables.
  */
 class Version {
   readonly levels: readonly (readonly Table[])[];
@@ -332,7 +335,10 @@ class Version {
   }
 }
 
-/** An estimate by what a table holds. A table that can't be read counts as empty: a read that needs it gets the error. */
+/**
+ * An estimate by what a table holds. A table that can't be read counts as empty: a read that needs it gets
+ * the error.
+ */
 function estimated(estimate: () => number): number {
   try {
     return estimate();

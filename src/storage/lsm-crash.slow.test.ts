@@ -1,7 +1,7 @@
 /**
- * Cuts the power at every disk operation of random runs. After each crash the store must have every synced write, in
- * order and without gaps, and exactly those unlogged writes that the last flushed seal covers. A checkpoint is
- * complete or does not exist. The store must then continue to work.
+ * Cuts the power at every disk operation of random runs. After each crash the store must have every synced
+ * write, in order and without gaps, and exactly those unlogged writes that the last flushed seal covers. A
+ * checkpoint is complete or does not exist. The store must then continue to work.
  *
  * `SEED` repeats a run; `RUNS` sets the number of seeds from there on.
  */
@@ -24,8 +24,8 @@ const LONG_CRASHES = 10;
 const DOUBLE_EVERY = 15;
 
 /**
- * Ends the run at disk operation `at`. The result has what is left, once that has happened. In a quarter of the cases
- * only the process ends, and the system writes all its pages.
+ * Ends the run at disk operation `at`. The result has what is left, once that has happened. In a quarter of
+ * the cases only the process ends, and the system writes all its pages.
  */
 function crashAt(fs: MemoryFileSystem, at: number, random: Random): () => MemoryFileSystem | undefined {
   let count = 0;
@@ -40,7 +40,10 @@ function crashAt(fs: MemoryFileSystem, at: number, random: Random): () => Memory
   return () => survivor;
 }
 
-/** Opens and closes the store on a disk that fails at operation `at`. Returns what is left, if that was reached. */
+/**
+ * Opens and closes the store on a disk that fails at operation `at`. Returns what is left, if that was
+ * reached.
+ */
 async function crashRecovery(
   disk: MemoryFileSystem,
   at: number,

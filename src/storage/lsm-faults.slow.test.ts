@@ -1,6 +1,7 @@
 /**
- * Makes every call to the file system fail in random runs: once, or from then on until there is space again. No
- * acknowledged write may be lost, no read may be wrong, and every error must be one that the docstrings name.
+ * Makes every call to the file system fail in random runs: once, or from then on until there is space again.
+ * No acknowledged write may be lost, no read may be wrong, and every error must be one that the docstrings
+ * name.
  */
 import { expect, test } from "bun:test";
 import { type FileAccess, type FileOperation, MemoryFileSystem } from "../../test/support/memory-fs.ts";
@@ -79,7 +80,9 @@ function documentedCode(error: unknown): string {
   throw error;
 }
 
-/** After a failure everything must be refused. Otherwise everything must work, at the latest after a while. */
+/**
+ * After a failure everything must be refused. Otherwise everything must work, at the latest after a while.
+ */
 async function checkEnd(
   engine: DurableEngine,
   history: StoreHistory,

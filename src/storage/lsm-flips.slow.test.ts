@@ -1,7 +1,7 @@
 /**
- * Flips every bit of small tables, one at a time. A store that reads such a table must answer correctly or throw
- * `CORRUPT`: for gets, for scans in both directions and from any key, and for compactions, which must not copy damage
- * under a new checksum.
+ * Flips every bit of small tables, one at a time. A store that reads such a table must answer correctly or
+ * throw `CORRUPT`: for gets, for scans in both directions and from any key, and for compactions, which must
+ * not copy damage under a new checksum.
  */
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../test/support/inline-background.ts";
@@ -46,7 +46,10 @@ function randomKey(random: Random): string {
   return `k${"ab"[random.below(2)]!.repeat(length)}${random.below(5)}`;
 }
 
-/** Random operations for one table: overwritten and deleted keys, range deletions, expiring and compressible values. */
+/**
+ * Random operations for one table: overwritten and deleted keys, range deletions, expiring and compressible
+ * values.
+ */
 async function writeTable(engine: Engine, model: Model, random: Random, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     const batch = engine.newBatch();
@@ -80,7 +83,8 @@ interface Store {
 }
 
 /**
- * A store with one table in the deepest level and two in level 0. The test changes the oldest or the newest of them.
+ * A store with one table in the deepest level and two in level 0. The test changes the oldest or the newest
+ * of them.
  */
 async function storeWith(
   { entries, ...options }: Shape,
@@ -161,7 +165,10 @@ async function openUndamaged(
   }
 }
 
-/** Opens the store with `bytes` in place of the table, and reads everything. Returns whether damage was reported. */
+/**
+ * Opens the store with `bytes` in place of the table, and reads everything. Returns whether damage was
+ * reported.
+ */
 async function isFound({ fs, options, model, path }: Store, bytes: Uint8Array): Promise<boolean> {
   fs.writeFile(path, bytes);
   const engine = await openUndamaged(fs, options);

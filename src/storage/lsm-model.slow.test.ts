@@ -1,6 +1,6 @@
 /**
- * Compares the engine with a sorted map: the same random operations under random options must give the same answers.
- * `RUNS` sets the number of runs. `SEED` repeats a run; fast-check prints the seed of a failed one.
+ * Compares the engine with a sorted map: the same random operations under random options must give the same
+ * answers. `RUNS` sets the number of runs. `SEED` repeats a run; fast-check prints the seed of a failed one.
  */
 import { expect, test } from "bun:test";
 import fc from "fast-check";

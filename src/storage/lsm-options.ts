@@ -18,8 +18,8 @@ export interface LsmOptions
     ThrottleLimits,
     BatchLimits {
   /**
-   * Compression of data blocks: one for all levels, or a list by level from 0, whose last one is for all deeper
-   * levels. Existing tables keep theirs until a compaction rewrites them.
+   * Compression of data blocks: one for all levels, or a list by level from 0, whose last one is for all
+   * deeper levels. Existing tables keep theirs until a compaction rewrites them.
    */
   readonly compression: Compression | readonly Compression[];
   /** A memtable is sealed at the first chance after it has reached this many bytes. */
@@ -31,15 +31,17 @@ export interface LsmOptions
   /** Maximum length of a log file, in bytes. Only a file with a single record can be longer. */
   readonly walFileBytes: number;
   /**
-   * How many used log files are kept for reuse: overwriting an allocated file is faster to sync than extending a new
-   * one.
+   * How many used log files are kept for reuse: overwriting an allocated file is faster to sync than
+   * extending a new one.
    */
   readonly walSpareFiles: number;
   /** A manifest that has reached this many bytes is replaced by a new one. */
   readonly manifestBytes: number;
   /** Milliseconds between attempts to write while the disk is full. */
   readonly retryMs: number;
-  /** Called once, after a disk fault that the store can't survive. The process should log the error and exit. */
+  /**
+   * Called once, after a disk fault that the store can't survive. The process should log the error and exit.
+   */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -79,8 +81,9 @@ export const LSM_DEFAULTS: LsmOptions = {
 };
 
 /**
- * With blocks of 4 KiB, the index is more than a hundredth of the tables. In a store of this many times the block cache, it would soon
- * outgrow the cache, and most lookups would take two reads from the disk. So compactions then write blocks of four times the size.
+ * With blocks of 4 KiB, the index is more than a hundredth of the tables. In a store of this many times the
+ * block cache, it would soon outgrow the cache, and most lookups would take two reads from the disk. So
+ * compactions then write blocks of four times the size.
  */
 const LARGE_STORE_CACHES = 32;
 const LARGE_BLOCK_BYTES = 16 * 1024;
@@ -105,8 +108,8 @@ export function sizesFor({
 }
 
 /**
- * Merges `options` into the defaults; `undefined` means the default. Throws `INVALID` for unknown names, impossible
- * values and contradictory options.
+ * Merges `options` into the defaults; `undefined` means the default. Throws `INVALID` for unknown names,
+ * impossible values and contradictory options.
  */
 export function lsmOptions(options: Partial<LsmOptions>): LsmOptions {
   const defined = Object.entries(options).filter(([, value]) => value !== undefined);
@@ -163,7 +166,9 @@ function check(condition: boolean, what: string): void {
   if (!condition) throw invalid(`invalid store options: ${what}`);
 }
 
-/** The table options of a level. `storeBytes`: the size of all tables, if the size of blocks may depend on it. */
+/**
+ * The table options of a level. `storeBytes`: the size of all tables, if the size of blocks may depend on it.
+ */
 export function tableOptions(options: LsmOptions, level: number, storeBytes = 0): TableOptions {
   const { restartInterval, bloomBitsPerKey, partitionBytes } = options;
   const isLarge = storeBytes > LARGE_STORE_CACHES * options.blockCacheBytes;

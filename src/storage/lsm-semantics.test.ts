@@ -1,4 +1,7 @@
-/** Tests range deletions, expiring values and unlogged writes. `lsm-model.slow.test.ts` covers the other operations. */
+/**
+ * Tests range deletions, expiring values and unlogged writes. `lsm-model.slow.test.ts` covers the other
+ * operations.
+ */
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";

@@ -1,30 +1,33 @@
 /**
- * The engine: a log-structured merge tree (O'Neil et al. 1996) with the design of LevelDB. This file connects its
- * parts.
+ * The engine: a log-structured merge tree (O'Neil et al. 1996) with the design of LevelDB. This file connects
+ * its parts.
  *
- * **Write.** A batch goes into the log, then into the memtable. Writers with a log of their own (the Raft groups)
- * skip the engine's log. A full memtable is sealed, and a background thread writes it as a table of level 0.
- * Compactions merge tables into deeper levels.
+ * **Write.** A batch goes into the log, then into the memtable. Writers with a log of their own (the Raft
+ * groups) skip the engine's log. A full memtable is sealed, and a background thread writes it as a table of
+ * level 0. Compactions merge tables into deeper levels.
  *
- * **Read.** `get` asks the memtable, the sealed memtables, then the tables level by level. The first entry found for
- * the key decides, because everything further down is older. A scan merges all of these sources.
+ * **Read.** `get` asks the memtable, the sealed memtables, then the tables level by level. The first entry
+ * found for the key decides, because everything further down is older. A scan merges all of these sources.
  *
- * **Example.** `put a 1` is flushed to a table, and then `delete a` enters the memtable. `get a` finds the deletion first, and stops.
- * The old value stays on disk until a compaction merges the two entries.
+ * **Example.** `put a 1` is flushed to a table, and then `delete a` enters the memtable. `get a` finds the
+ * deletion first, and stops. The old value stays on disk until a compaction merges the two entries.
  *
- * **Durability.** A table belongs to the store once the manifest edit that names it is synced. The same edit says up
- * to which log record everything is in tables. After a crash the store is what the last edit describes plus the log
- * records above that number. Unlogged writes since the last flush are lost, all of them.
+ * **Durability.** A table belongs to the store once the manifest edit that names it is synced. The same edit
+ * says up to which log record everything is in tables. After a crash the store is what the last edit
+ * describes plus the log records above that number. Unlogged writes since the last flush are lost, all of
+ * them.
  *
- * **Sealing.** A memtable is sealed only between batches, so that it matches its writers' own state: by `sealIfFull`
- * and `flush`, and after a group of logged writes.
+ * **Sealing.** A memtable is sealed only between batches, so that it matches its writers' own state: by
+ * `sealIfFull` and `flush`, and after a group of logged writes.
  *
- * **Faults.** A full disk makes the store read-only until there is space. A store that can open no more files closes
- * cached tables; if that is not enough, it is read-only as well. A failed sync is final: nothing works after it.
+ * **Faults.** A full disk makes the store read-only until there is space. A store that can open no more files
+ * closes cached tables; if that is not enough, it is read-only as well. A failed sync is final: nothing works
+ * after it.
  *
- * **Where to look.** `memtable/`, `table/`, `log/` and `manifest/` have the parts above, `compaction/` the background
- * work, `levels.ts` reads from tables, `iterator/` scans, `range-tombstones/` range deletions, `recovery.ts` the start
- * and `tools/` the commands for damaged stores. `open.ts` is the public interface, `engine.ts` the internal one.
+ * **Where to look.** `memtable/`, `table/`, `log/` and `manifest/` have the parts above, `compaction/` the
+ * background work, `levels.ts` reads from tables, `iterator/` scans, `range-tombstones/` range deletions,
+ * `recovery.ts` the start and `tools/` the commands for damaged stores. `open.ts` is the public interface,
+ * `engine.ts` the internal one.
  *
  * **Not here.** One process has the store open. There are no transactions beyond the atomic batch, no merge
  * operators, no column families, and no clock: readers say what time it is.
@@ -102,8 +105,8 @@ export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
 };
 
 /**
- * Opens the store in `directory`, creating it if it does not exist. Rejects with `LOCKED` if it is open already, with
- * `CORRUPT` if its files are damaged (nothing is changed then), and with `FileError`.
+ * Opens the store in `directory`, creating it if it does not exist. Rejects with `LOCKED` if it is open
+ * already, with `CORRUPT` if its files are damaged (nothing is changed then), and with `FileError`.
  */
 export async function openLsm(
   outside: LsmEnv,
@@ -123,7 +126,8 @@ export async function openLsm(
     unused: () => cache.capacityBytes - cache.bytes,
   });
   const removals = new FileRemovals(env.background, env.log);
-  // A memtable is sealed only between batches, so it may exceed its limit. A quarter of extra room means that its arena rarely has to grow.
+  // A memtable is sealed only between batches, so it may exceed its limit. A quarter of extra room means that
+  // its arena rarely has to grow.
   const memtables = new MemtablePool(all.memtableBytes + (all.memtableBytes >> 2));
   const tables: TableCache = new TableCache(
     env.fs,
@@ -446,7 +450,8 @@ class LsmEngine implements DurableEngine {
       emptySpans: this.#emptySpans,
       disk: this.#env.disk,
     };
-    // A single cursor needs no merge, unless there are range tombstones: only `MergeCursor` can skip the ranges that they delete.
+    // A single cursor needs no merge, unless there are range tombstones: only `MergeCursor` can skip the
+    // ranges that they delete.
     const cursor = cursors.length === 1 && rangeTombstones.length === 0 ? cursors[0]! : merged;
     this.#pins.add(pin);
     this.#memtables.iteratorOpened();
@@ -588,8 +593,8 @@ class LsmEngine implements DurableEngine {
   }
 
   /**
-   * Makes the memtable immutable, queues it for a flush, and starts a new one. Even an empty memtable is sealed, because the listener may
-   * have state to store with it, such as a Raft group's applied index.
+   * Makes the memtable immutable, queues it for a flush, and starts a new one. Even an empty memtable is
+   * sealed, because the listener may have state to store with it, such as a Raft group's applied index.
    */
   #seal(): void {
     const seal = this.#nextSeal++;

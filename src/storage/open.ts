@@ -48,16 +48,16 @@ export { compareBytes, StorageError };
 
 export interface OpenOptions extends Partial<LsmOptions> {
   /**
-   * Files, clock and background thread, for tests; the caller closes the thread. Default: Bun's files and clock, and
-   * a Worker.
+   * Files, clock and background thread, for tests; the caller closes the thread. Default: Bun's files and
+   * clock, and a Worker.
    */
   readonly env?: LsmEnv;
 }
 
 export interface PutOptions extends WriteOptions {
   /**
-   * The time from which the value is gone, in milliseconds since the Unix epoch. The store has no clock: the reader
-   * passes the time, or `advanceTime` sets it.
+   * The time from which the value is gone, in milliseconds since the Unix epoch. The store has no clock: the
+   * reader passes the time, or `advanceTime` sets it.
    */
   readonly expiresAt?: number;
 }
@@ -65,15 +65,18 @@ export interface PutOptions extends WriteOptions {
 export interface ReadOptions {
   /** Read the store as it was at this snapshot. */
   readonly snapshot?: Snapshot | undefined;
-  /** Values that expire at or before this time (milliseconds) are gone. The store's own time counts if it is later. */
+  /**
+   * Values that expire at or before this time (milliseconds) are gone. The store's own time counts if it is
+   * later.
+   */
   readonly now?: number | undefined;
 }
 
 /**
- * Opens an embedded store in `directory`, creating it if it does not exist. Only one process can have it open.
- * Rejects with a `StorageError`: `LOCKED` if it is open already, `CORRUPT` for damage, `NEWER` for a format that is
- * newer than this program, `INVALID` for invalid options. `CORRUPT` and `NEWER` leave the files unchanged. Rejects
- * with a `FileError` if the system refuses.
+ * Opens an embedded store in `directory`, creating it if it does not exist. Only one process can have it
+ * open. Rejects with a `StorageError`: `LOCKED` if it is open already, `CORRUPT` for damage, `NEWER` for a
+ * format that is newer than this program, `INVALID` for invalid options. `CORRUPT` and `NEWER` leave the
+ * files unchanged. Rejects with a `FileError` if the system refuses.
  *
  * @example
  * ```ts
@@ -119,16 +122,17 @@ function withAdvice(error: unknown, directory: string): unknown {
 const KEPT_BATCH_BYTES_MAX = 64 * 1024;
 
 /**
- * An open store: an ordered map from byte strings to byte strings. Keys have up to 64 KiB and may be empty, values up
- * to 64 MiB, batches up to 256 MiB.
+ * An open store: an ordered map from byte strings to byte strings. Keys have up to 64 KiB and may be empty,
+ * values up to 64 MiB, batches up to 256 MiB.
  *
- * Every call copies its arguments before it returns. Invalid arguments throw from the call itself, before anything
- * has happened: `TypeError` for a wrong type, `INVALID` for what is too long or contradictory. Writes
- * reject with `READ_ONLY` while the disk is full and with `FAILED` after a permanent fault. Reads throw `CORRUPT`
- * rather than return damaged bytes. After `close` every call fails with `CLOSED`.
+ * Every call copies its arguments before it returns. Invalid arguments throw from the call itself, before
+ * anything has happened: `TypeError` for a wrong type, `INVALID` for what is too long or contradictory.
+ * Writes reject with `READ_ONLY` while the disk is full and with `FAILED` after a permanent fault. Reads
+ * throw `CORRUPT` rather than return damaged bytes. After `close` every call fails with `CLOSED`.
  *
- * Writes take effect in call order and are visible when their promise resolves. By default they are also durable
- * then. All writes of one turn of the event loop share one sync of the disk, so start many and await them together.
+ * Writes take effect in call order and are visible when their promise resolves. By default they are also
+ * durable then. All writes of one turn of the event loop share one sync of the disk, so start many and await
+ * them together.
  */
 export class Store implements AsyncDisposable {
   readonly #engine: DurableEngine;
@@ -158,8 +162,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Deletes all keys from `gte` up to, but not including, `lt`. Takes the same time however many there are: no key is
-   * read or rewritten.
+   * Deletes all keys from `gte` up to, but not including, `lt`. Takes the same time however many there are:
+   * no key is read or rewritten.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, options?: WriteOptions): Promise<void> {
     this.#single.clear();
@@ -189,8 +193,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * The value without a promise or a copy, or `undefined`. Borrowed: do not change it, and use it only until the next
-   * call into the store or an iterator, or the next `await`.
+   * The value without a promise or a copy, or `undefined`. Borrowed: do not change it, and use it only until
+   * the next call into the store or an iterator, or the next `await`.
    */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     assertBytes(key, "a key");
@@ -200,8 +204,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * The entries of a range in order, as they are when the first one is requested. The caller owns keys and values.
-   * The scan ends at the range's end, when the loop is left, or with `return()`.
+   * The entries of a range in order, as they are when the first one is requested. The caller owns keys and
+   * values. The scan ends at the range's end, when the loop is left, or with `return()`.
    */
   scan(range: ScanRange = {}): AsyncScan {
     return new AsyncScan(this.scanSync(range));
@@ -215,8 +219,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * An iterator, for loops that keep little of what they read. `next()` moves on and `seek()` repositions; key and
-   * value are borrowed until then. Close it, unless it reached the end without a `seek`.
+   * An iterator, for loops that keep little of what they read. `next()` moves on and `seek()` repositions;
+   * key and value are borrowed until then. Close it, unless it reached the end without a `seek`.
    */
   iterate(range: ScanRange = {}): EngineIterator {
     return this.#engine.iterate(parseRange(range, "range", "Store.iterate") ?? {});
@@ -228,34 +232,34 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Sets the current time, in milliseconds since the Unix epoch; an earlier time is ignored. All later reads are at
-   * that time or later, and compactions free the space of what has expired by then. The time is not kept over a
-   * restart.
+   * Sets the current time, in milliseconds since the Unix epoch; an earlier time is ignored. All later reads
+   * are at that time or later, and compactions free the space of what has expired by then. The time is not
+   * kept over a restart.
    */
   advanceTime(now: number): void {
     this.#engine.advanceTime(parseTime(now));
   }
 
   /**
-   * Resolves when everything written so far is durable in tables, unlogged writes included. While the disk is full,
-   * it waits for space, as `compact` does.
+   * Resolves when everything written so far is durable in tables, unlogged writes included. While the disk is
+   * full, it waits for space, as `compact` does.
    */
   flush(): Promise<void> {
     return this.#engine.flush();
   }
 
   /**
-   * Flushes, then frees the space of what was deleted, overwritten or expired in the span (`gte` included, `lt` not).
-   * Without a span it compacts the whole store. Takes as long as rewriting what has to be merged.
+   * Flushes, then frees the space of what was deleted, overwritten or expired in the span (`gte` included,
+   * `lt` not). Without a span it compacts the whole store. Takes as long as rewriting what has to be merged.
    */
   compact(span?: KeySpan): Promise<void> {
     return this.#engine.compact(parseSpan(span, "span", "Store.compact"));
   }
 
   /**
-   * Makes `directory` an independent store with everything written so far, without copying. `directory` must not
-   * exist, and must be on the same file system. All or nothing; rejects with a `FileError` (`EEXIST`, `EXDEV`,
-   * `ENOSPC`).
+   * Makes `directory` an independent store with everything written so far, without copying. `directory` must
+   * not exist, and must be on the same file system. All or nothing; rejects with a `FileError` (`EEXIST`,
+   * `EXDEV`, `ENOSPC`).
    */
   checkpoint(directory: string): Promise<void> {
     checkDirectory(directory, "Store.checkpoint");
@@ -268,9 +272,9 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Finishes running work and unlocks the directory. Unlogged writes that were not flushed are lost. Rejects with
-   * `FAILED` if unsynced writes could not be made durable; the store is closed even then. Close iterators first: an
-   * open one works only as long as its files exist.
+   * Finishes running work and unlocks the directory. Unlogged writes that were not flushed are lost. Rejects
+   * with `FAILED` if unsynced writes could not be made durable; the store is closed even then. Close
+   * iterators first: an open one works only as long as its files exist.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -5,7 +5,9 @@ import { compareEntryKey, type Entry, SEQUENCE_MAX } from "./entry.ts";
 import { endsBefore } from "./key-range.ts";
 import type { Table } from "./table/table.ts";
 
-/** A key counts once for each table or memtable that has a version of it, and a tombstone cancels one version. */
+/**
+ * A key counts once for each table or memtable that has a version of it, and a tombstone cancels one version.
+ */
 export interface RangeEstimate {
   keys: number;
   /** Keys that expire. */
@@ -14,7 +16,10 @@ export interface RangeEstimate {
   bytes: number;
 }
 
-/** The sample of a table ends at either limit. Its size in the file is known only in whole blocks, so it must span several. */
+/**
+ * The sample of a table ends at either limit. Its size in the file is known only in whole blocks, so it must
+ * span several.
+ */
 const SAMPLE_ENTRIES_MAX = 2048;
 const SAMPLE_BYTES_MAX = 64 * 1024;
 
@@ -37,9 +42,10 @@ export function addEntry(sum: RangeEstimate, entry: Entry, weight = 1): void {
 }
 
 /**
- * The part of a table in [gte, lt). The entries outside of the range may be much shorter or longer than those inside. So for a table that
- * extends beyond the range, this reads some entries of the range, and scales them to its size in the file. They begin at a pseudorandom
- * place, so that the errors of many ranges cancel out, even if all of them begin with unusual keys.
+ * The part of a table in [gte, lt). The entries outside of the range may be much shorter or longer than those
+ * inside. So for a table that extends beyond the range, this reads some entries of the range, and scales them
+ * to its size in the file. They begin at a pseudorandom place, so that the errors of many ranges cancel out,
+ * even if all of them begin with unusual keys.
  */
 export function estimateTable({ meta, reader }: Table, gte: Uint8Array, lt: Uint8Array): RangeEstimate {
   const endsInside = endsBefore(meta, lt);

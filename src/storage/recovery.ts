@@ -1,10 +1,11 @@
 /**
- * Opens a store's directory: locks it, reads the manifest, replays the log into memtables, starts a new manifest, and
- * removes files that are no longer part of the store. Damage is found before anything is changed.
+ * Opens a store's directory: locks it, reads the manifest, replays the log into memtables, starts a new
+ * manifest, and removes files that are no longer part of the store. Damage is found before anything is
+ * changed.
  *
- * Tables that the manifest does not name, and spare files, are removed before anything is written. On a full disk the
- * start needs their space; a failed start may itself have left them. The old manifest and old log files are removed
- * once the new manifest is the current one.
+ * Tables that the manifest does not name, and spare files, are removed before anything is written. On a full
+ * disk the start needs their space; a failed start may itself have left them. The old manifest and old log
+ * files are removed once the new manifest is the current one.
  */
 import type { FileLock, FileSystem } from "../env/env.ts";
 import { makeDurableDirectory } from "./files/durable-directory.ts";
@@ -87,8 +88,8 @@ export function lockedBy(fs: FileSystem, directory: string): StorageError {
 }
 
 /**
- * Checks a table's length and footer, so that a truncated table, or one of another format version, is found at the
- * start.
+ * Checks a table's length and footer, so that a truncated table, or one of another format version, is found
+ * at the start.
  */
 function checkTable(fs: FileSystem, directory: string, { number, bytes }: TableMeta): void {
   const file = fs.open(filePath(directory, number, "table"), "read");
@@ -130,7 +131,8 @@ async function recoverLocked(
   const logs = files
     .flatMap(({ parsed }) => (parsed?.kind === "wal" ? [parsed.number] : []))
     .sort((a, b) => a - b);
-  // Old log files are overwritten later. One that can't be written, or that another directory shares, is found now.
+  // Old log files are overwritten later. One that can't be written, or that another directory shares, is
+  // found now.
   for (const number of logs) fs.open(filePath(directory, number, "wal"), "write").close();
   const survey = surveyWal(fs, directory, logs, state.flushedRecord);
 
@@ -144,8 +146,8 @@ async function recoverLocked(
       ? name.endsWith(TEMPORARY_SUFFIX)
       : parsed.kind === "table" && !needed.has(parsed.number);
   const leftOver = files.filter(isLeftOver);
-  // The edit that dropped a table may exist only in the page cache. After a power loss the manifest would name the
-  // table again.
+  // The edit that dropped a table may exist only in the page cache. After a power loss the manifest would
+  // name the table again.
   if (leftOver.some(({ parsed }) => parsed !== undefined)) makeManifestDurable(fs, directory);
   for (const { name } of leftOver) fs.remove(`${directory}/${name}`);
 

@@ -3,15 +3,15 @@ import { FatalError } from "../lib/fatal-error.ts";
 /**
  * What kind of failure it was:
  *
- * - `CORRUPT`: bytes on disk are not what was written; the message names the file and the offset. The engine neither
- *   returns damaged data nor repairs it silently.
+ * - `CORRUPT`: bytes on disk are not what was written; the message names the file and the offset. The engine
+ *   neither returns damaged data nor repairs it silently.
  * - `NEWER`: a newer version of this program wrote the directory. The data is intact.
  * - `READ_ONLY`: the disk is full. Nothing is lost; writes work again when there is space.
  * - `FAILED`: after a disk fault (a failed sync) it is unknown what is durable. The process has to end.
  * - `CLOSED`: the engine was closed.
  * - `LOCKED`: the directory is open already, in another process or in this one.
- * - `INVALID`: an invalid argument: a key or value that is too long, contradictory bounds, a released snapshot.
- *   Nothing has happened.
+ * - `INVALID`: an invalid argument: a key or value that is too long, contradictory bounds, a released
+ *   snapshot. Nothing has happened.
  */
 export type StorageErrorCode = "CORRUPT" | "NEWER" | "READ_ONLY" | "FAILED" | "CLOSED" | "LOCKED" | "INVALID";
 
@@ -59,8 +59,8 @@ export function invalid(what: string): StorageError {
 }
 
 /**
- * Whether a file system call failed because the disk is full or no more files can be opened. It has done nothing, and
- * can be repeated later.
+ * Whether a file system call failed because the disk is full or no more files can be opened. It has done
+ * nothing, and can be repeated later.
  */
 export function isShortage(error: unknown): boolean {
   const code = systemCode(error);

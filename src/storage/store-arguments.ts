@@ -36,7 +36,9 @@ export function parseTime(value: unknown): number {
   throw invalid(`a time must be a number of milliseconds, found ${String(value)}`);
 }
 
-/** The paths of a store's files are `${directory}/${name}`, so an empty string would mean the root directory. */
+/**
+ * The paths of a store's files are `${directory}/${name}`, so an empty string would mean the root directory.
+ */
 export function checkDirectory(value: unknown, method: string): void {
   if (text(value, "directory", method) === "") throw invalid("directory must not be empty");
 }

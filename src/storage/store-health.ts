@@ -1,8 +1,9 @@
 /**
- * The state of the store as a whole: working, read-only (the disk is full), failed (a disk fault is final) or closed.
+ * The state of the store as a whole: working, read-only (the disk is full), failed (a disk fault is final) or
+ * closed.
  *
- * Writes are refused while the disk is full or no more files can be opened, and work again when that has passed. A failed sync is final: it is
- * unknown what is on the disk, so every later call is refused.
+ * Writes are refused while the disk is full or no more files can be opened, and work again when that has
+ * passed. A failed sync is final: it is unknown what is on the disk, so every later call is refused.
  */
 import type { Clock, FileSystem, Log, Timer } from "../env/env.ts";
 import { TEMPORARY_SUFFIX } from "./files/file-names.ts";
@@ -109,8 +110,8 @@ export class StoreHealth {
   }
 
   /**
-   * Whether work that has failed with `error` may be repeated at once: it could open no more files, and some were closed
-   * now.
+   * Whether work that has failed with `error` may be repeated at once: it could open no more files, and some
+   * were closed now.
    */
   hasFreedFiles(error: unknown): boolean {
     return isOutOfDescriptors(error) && this.#refusal === undefined && this.#options.closeFiles();

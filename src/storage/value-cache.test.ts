@@ -11,7 +11,10 @@ function key(number: number, length = 16): Uint8Array {
   return new TextEncoder().encode(String(number).padStart(length, "k"));
 }
 
-/** Reads a key as the tables' owner does: from the cache, or else from `value`. Returns whether it was in the cache. */
+/**
+ * Reads a key as the tables' owner does: from the cache, or else from `value`. Returns whether it was in the
+ * cache.
+ */
 function read(cache: ValueCache, bytes: Uint8Array, value: Uint8Array, now = 0, expiresAt = 0): boolean {
   const hash = bloomHash(bytes);
   const cached = cache.get(bytes, hash, now, new Entry());
@@ -57,7 +60,8 @@ test("random reads find the right values, and the ring grows for them up to its 
     },
     unused: () => 0,
   });
-  // 13 MB of values, of which a twentieth is read nine times out of ten. Some values are too long for the cache.
+  // 13 MB of values, of which a twentieth is read nine times out of ten. Some values are too long for the
+  // cache.
   const values = Array.from({ length: 20_000 }, (_, i) => {
     const length = random.below(100) === 0 ? 5000 : random.below(1200);
     return new Uint8Array(length).fill(i);

@@ -1,21 +1,22 @@
 /**
- * Values that were read from tables more than once, each beside its key. A lookup in the tables reads an index, a filter and
- * a block of each table that may have the key: a dozen places, and each is a miss of the processor's cache. Here it reads two. A
- * GET of a Redis client takes half the processor time.
+ * Values that were read from tables more than once, each beside its key. A lookup in the tables reads an
+ * index, a filter and a block of each table that may have the key: a dozen places, and each is a miss of the
+ * processor's cache. Here it reads two. A GET of a Redis client takes half the processor time.
  *
  *     entry = u32 length of the key, u8 kind, u24 length of the value, key, attributes (`attributes.ts`), value
  *
- * Entries are written around a ring, so a new one overwrites the oldest. An entry's place counts the units of eight bytes
- * that were written before it; every place below `#floor` is overwritten or forgotten.
+ * Entries are written around a ring, so a new one overwrites the oldest. An entry's place counts the units of
+ * eight bytes that were written before it; every place below `#floor` is overwritten or forgotten.
  *
- * **Admission.** A value enters when its key is read for the second time. So reads that never return cost little, and the ring,
- * which starts small, only grows while many reads would have found their value in a larger one.
+ * **Admission.** A value enters when its key is read for the second time. So reads that never return cost
+ * little, and the ring, which starts small, only grows while many reads would have found their value in a
+ * larger one.
  *
- * **Size.** The ring shares its memory with the block cache. It takes up to `ringBytes`, and up to twice that while the blocks
- * leave room.
+ * **Size.** The ring shares its memory with the block cache. It takes up to `ringBytes`, and up to twice that
+ * while the blocks leave room.
  *
- * **Not here.** The cache does not know about writes. Its owner asks newer sources first, and calls `clear` when their content
- * has moved into tables.
+ * **Not here.** The cache does not know about writes. Its owner asks newer sources first, and calls `clear`
+ * when their content has moved into tables.
  */
 
 import { copyBytes } from "../lib/copy-bytes.ts";
@@ -88,8 +89,8 @@ export class ValueCache {
   }
 
   /**
-   * A copy of the value of `key`, if it is cached and not gone at `now`. `hash`: the key's `bloomHash`. `attributes` receives
-   * those of the value.
+   * A copy of the value of `key`, if it is cached and not gone at `now`. `hash`: the key's `bloomHash`.
+   * `attributes` receives those of the value.
    */
   get(key: Uint8Array, hash: number, now: number, attributes: Attributes): Uint8Array | undefined {
     const slots = this.#slots;

@@ -9,8 +9,8 @@ import { invalid } from "./storage-error.ts";
 /** Length of the batch header: u64 record number, u32 count. The log fills in the record number. */
 export const BATCH_HEADER_BYTES = 12;
 /**
- * Length of an operation's header: u8 kind, u32 key length, u32 value length. A put has a kind of `attributes.ts`; its
- * attributes precede the value and count in the value length.
+ * Length of an operation's header: u8 kind, u32 key length, u32 value length. A put has a kind of
+ * `attributes.ts`; its attributes precede the value and count in the value length.
  */
 export const OPERATION_HEADER_BYTES = 9;
 export const OPERATION_DELETE = KIND_DELETE;
@@ -21,7 +21,9 @@ export const OPERATION_DELETE_RANGE = 3;
 export interface BatchLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
-  /** Length of all operations of a batch. Each adds 9 bytes to its key and value, or 17 if the value expires. */
+  /**
+   * Length of all operations of a batch. Each adds 9 bytes to its key and value, or 17 if the value expires.
+   */
   readonly batchBytesMax: number;
 }
 
@@ -40,8 +42,8 @@ export function assertBytes(bytes: Uint8Array, what: string): void {
 }
 
 /**
- * A batch in the encoding of the log and the memtable, so that neither encodes it again: `u64 record number, u32
- * count`, then for each operation `u8 kind, u32 key length, u32 value length, key, value`.
+ * A batch in the encoding of the log and the memtable, so that neither encodes it again: `u64 record number,
+ * u32 count`, then for each operation `u8 kind, u32 key length, u32 value length, key, value`.
  */
 export class EncodedBatch implements WriteBatch {
   readonly #bytes = new GrowingBytes(512);
@@ -147,8 +149,8 @@ export function writeBatchHeader(bytes: Uint8Array, at: number, recordNumber: nu
 }
 
 /**
- * Asserts that `bytes[start, end)` is a complete encoded batch: all lengths fit, and the count is right. The record's
- * checksum was right, so any mismatch is a bug or a forgery.
+ * Asserts that `bytes[start, end)` is a complete encoded batch: all lengths fit, and the count is right. The
+ * record's checksum was right, so any mismatch is a bug or a forgery.
  */
 export function assertBatch(bytes: Uint8Array, start: number, end: number): void {
   assert(end - start >= BATCH_HEADER_BYTES, `batch of ${end - start} bytes has no header`);

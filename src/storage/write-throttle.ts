@@ -1,11 +1,11 @@
 /**
- * Write stalls: slows writers down, and finally stops them, when flushes and compactions can't keep up. Otherwise
- * memory, level 0 or the other levels would grow without bound.
+ * Write stalls: slows writers down, and finally stops them, when flushes and compactions can't keep up.
+ * Otherwise memory, level 0 or the other levels would grow without bound.
  *
- * The strain says how far the store is behind: 0 where slowing down begins, 1 where writers stop. At strain s,
- * writers may write for a share 1 - s of the time: after each group they wait accordingly. That needs no measurement
- * and no tuning. The write rate settles where compactions keep up, with many short waits instead of a full stop now
- * and then.
+ * The strain says how far the store is behind: 0 where slowing down begins, 1 where writers stop. At strain
+ * s, writers may write for a share 1 - s of the time: after each group they wait accordingly. That needs no
+ * measurement and no tuning. The write rate settles where compactions keep up, with many short waits instead
+ * of a full stop now and then.
  */
 import type { Clock } from "../env/env.ts";
 import type { StallCause, WritePressure } from "./engine.ts";
@@ -78,7 +78,10 @@ export interface ThrottleCounts {
 const WAIT_MS_MIN = 1;
 /** A longer wait is a stop, which ends as soon as the backlog changes. */
 const WAIT_MS_MAX = 20;
-/** The longest time that a group is assumed to have written: an occasional writer must not wait for its idle time. */
+/**
+ * The longest time that a group is assumed to have written: an occasional writer must not wait for its idle
+ * time.
+ */
 const GROUP_MS_MAX = 2;
 
 export class WriteThrottle {
@@ -104,7 +107,10 @@ export class WriteThrottle {
     return { delays: this.#delays, delayMs: this.#delayMs, stops: { ...this.#stops }, stopMs: this.#stopMs };
   }
 
-  /** Settles when the next group may be written; `undefined`: now. Throws or rejects with `READ_ONLY` or `FAILED`. */
+  /**
+   * Settles when the next group may be written; `undefined`: now. Throws or rejects with `READ_ONLY` or
+   * `FAILED`.
+   */
   ready(): Promise<void> | undefined {
     this.#health.checkWritable();
     const { strain, cause } = this.#strain();

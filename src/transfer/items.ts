@@ -6,7 +6,10 @@ export type Item = KeyItem | KeyspaceItem | LibraryItem | RefusedItem;
 
 export interface KeyItem {
   readonly kind: "key";
-  /** `default` for database 0, `1` to `15` for the others, or a name. `undefined`: the keyspace that the user chose. */
+  /**
+   * `default` for database 0, `1` to `15` for the others, or a name. `undefined`: the keyspace that the user
+   * chose.
+   */
   readonly keyspace: string | undefined;
   readonly key: Uint8Array;
   readonly value: Value;
@@ -43,8 +46,8 @@ export interface RefusedItem {
 }
 
 /**
- * Elements may be produced on demand. The consumer reads a value at most once, before it takes the next item, and may stop early or keep the
- * bytes. If reading throws `Refusal` or `RdbError`, only this key is left out.
+ * Elements may be produced on demand. The consumer reads a value at most once, before it takes the next item,
+ * and may stop early or keep the bytes. If reading throws `Refusal` or `RdbError`, only this key is left out.
  */
 export type Value = RdbValue | Payload | Parts;
 
@@ -55,8 +58,8 @@ export interface Payload {
 }
 
 /**
- * A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. During an export, each
- * iteration of the parts reads the collection from the cluster again.
+ * A collection in one or more parts of the same type. Only the last part of a stream is asked for its
+ * `state`. During an export, each iteration of the parts reads the collection from the cluster again.
  */
 export interface Parts {
   readonly type: "parts";

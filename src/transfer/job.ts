@@ -5,7 +5,10 @@ import type { Clock, Env, Transport } from "../env/env.ts";
 export interface Job {
   readonly env: JobEnv;
   readonly progress: Progress;
-  /** Aborted by Ctrl-C or SIGTERM, with a `JobError` of the code INTERRUPTED whose cause is the name of the signal. */
+  /**
+   * Aborted by Ctrl-C or SIGTERM, with a `JobError` of the code INTERRUPTED whose cause is the name of the
+   * signal.
+   */
   readonly signal: AbortSignal;
   /** Prints a line on standard error. It escapes control characters. */
   warn(text: string): void;
@@ -14,7 +17,9 @@ export interface Job {
 export interface JobEnv extends Pick<Env, "clock" | "random" | "fs" | "transport"> {
   /** For servers other than the cluster. */
   transportWithTls(tls: PemTexts): Pick<Transport, "connect">;
-  /** From now on, collects garbage early enough to stay below this size. Simulated processes do not have it. */
+  /**
+   * From now on, collects garbage early enough to stay below this size. Simulated processes do not have it.
+   */
   guardMemory?(limitBytes: number): void;
 }
 
@@ -28,7 +33,10 @@ export interface PemTexts {
 export type ProgressUnit = "bytes" | "keys" | "writes";
 
 export interface Progress {
-  /** Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is unknown. `lagMs` is for a phase that follows a source. */
+  /**
+   * Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is
+   * unknown. `lagMs` is for a phase that follows a source.
+   */
   begin(phase: string, unit: ProgressUnit, total?: number, lagMs?: () => number): void;
   /** A negative amount takes back work that must be repeated. */
   advance(amount: number): void;
@@ -54,8 +62,8 @@ export class JobError extends Error {
 const SLICE_MS = 25;
 
 /**
- * Returns a function to await between the steps of a job. It throws after Ctrl-C. Signals, progress and connections need turns of the event
- * loop, which a job that only reads files would never give them.
+ * Returns a function to await between the steps of a job. It throws after Ctrl-C. Signals, progress and
+ * connections need turns of the event loop, which a job that only reads files would never give them.
  */
 export function checkpoints({ env: { clock }, signal }: Job): () => Promise<void> | undefined {
   let sliceEndMs = clock.nowMs() + SLICE_MS;

@@ -11,7 +11,10 @@ type Subject = Pick<RefusedItem, "keyspace" | "key" | "line">;
 const LISTED_MAX = 1000;
 const LISTED_KEY_BYTES_MAX = 1024;
 
-/** What an import or export cannot carry over. All of it goes to standard error, and the first part also into the JSON result. */
+/**
+ * What an import or export cannot carry over. All of it goes to standard error, and the first part also into
+ * the JSON result.
+ */
 export class Refusals {
   count = 0;
   readonly listed: unknown[] = [];

@@ -1,8 +1,10 @@
 /**
- * Follows the logs of several groups from one position each. It has one request in flight for each group, and asks for the next page when
- * the consumer has finished the last. So a slow consumer piles nothing up, here or on a node.
+ * Follows the logs of several groups from one position each. It has one request in flight for each group, and
+ * asks for the next page when the consumer has finished the last. So a slow consumer piles nothing up, here
+ * or on a node.
  *
- * A page that ends with a split names the parent's smaller range. The other shards continue at the same index, in the child's log.
+ * A page that ends with a split names the parent's smaller range. The other shards continue at the same
+ * index, in the child's log.
  */
 
 import { validateHistory } from "../../protocol/client/feed-history.ts";
@@ -86,7 +88,10 @@ export class FeedReader implements TokenContent {
     this.#wake?.();
   }
 
-  /** Yields the pages of each group in order. Yields `undefined` after each page, when `positions` includes it. */
+  /**
+   * Yields the pages of each group in order. Yields `undefined` after each page, when `positions` includes
+   * it.
+   */
   async *pages(): AsyncGenerator<Delivery | undefined, void> {
     this.#continue(this.#streams);
     try {
@@ -123,7 +128,10 @@ export class FeedReader implements TokenContent {
     return at < 0 ? undefined : this.#arrivals.splice(at, 1)[0];
   }
 
-  /** Requests the next pages. Groups are listed one at a time, so that no snapshot waits for the keys of all others. */
+  /**
+   * Requests the next pages. Groups are listed one at a time, so that no snapshot waits for the keys of all
+   * others.
+   */
   #continue(streams: readonly Stream[]): void {
     for (const stream of streams) if (stream.position.index !== UNLISTED) void this.#fetch(stream);
     if (this.#listing !== undefined && !streams.includes(this.#listing)) return;
@@ -175,7 +183,10 @@ export class FeedReader implements TokenContent {
     this.#wake?.();
   }
 
-  /** Thousands of idle watchers must not resume their consumers for nothing. A consumer that does not wait stops the requests. */
+  /**
+   * Thousands of idle watchers must not resume their consumers for nothing. A consumer that does not wait
+   * stops the requests.
+   */
   #isOnlyProgress(stream: Stream, { body, next }: ChangePage): boolean {
     const isWaiting =
       this.#wake !== undefined && this.#arrivals.length === 0 && this.#unfinished === undefined;

@@ -2,7 +2,10 @@ import type { ChangePage, Changes, WatchStart } from "../../protocol/client/feed
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 
-/** What a reader of the change feed needs from the client library, or from a node that watches for an HTTP client. */
+/**
+ * What a reader of the change feed needs from the client library, or from a node that watches for an HTTP
+ * client.
+ */
 export interface FeedSource {
   /** Ranges that cover all shards, each of which a group has or once had. */
   readonly groups: readonly ShardRange[];
@@ -14,9 +17,14 @@ export interface FeedSource {
   readonly wantsProgress: boolean;
   /** The requests reject with a `CodedError`. The caller owns the bytes of a page. */
   start(request: WatchStart): Promise<ChangePage>;
-  /** The page may also hold changes for the filters of other watchers. `isBusy`: the last page had changes. */
+  /**
+   * The page may also hold changes for the filters of other watchers. `isBusy`: the last page had changes.
+   */
   changes(request: Changes, isBusy: boolean): Promise<ChangePage>;
-  /** Waits before the next attempt after `failures` retryable errors in a row. `false`: the source is closed. Rejects to give up. */
+  /**
+   * Waits before the next attempt after `failures` retryable errors in a row. `false`: the source is closed.
+   * Rejects to give up.
+   */
   backOff(error: CodedError, failures: number): Promise<boolean>;
   /** Makes the kind of error that the requests reject with. */
   errorOf(code: ErrorName, message: string): CodedError;

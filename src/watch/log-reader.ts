@@ -20,8 +20,9 @@ export interface LogPage {
 const WAIT_MS = 1000;
 
 /**
- * The committed mutations of all keyspaces after `start`, whose history may be empty. Each group yields a page at least once a second, and
- * a parent yields its pages before its child. Ends when `signal` aborts. Throws COMPACTED instead of leaving a gap.
+ * The committed mutations of all keyspaces after `start`, whose history may be empty. Each group yields a
+ * page at least once a second, and a parent yields its pages before its child. Ends when `signal` aborts.
+ * Throws COMPACTED instead of leaving a gap.
  */
 export async function* readLog(
   source: FeedSource,

@@ -1,6 +1,7 @@
 /**
- * A token is one position for each group, and their history: `0.64-812-3.0-5f3a9c01d2e4`. The first number is the first shard, and each
- * position is a number of shards, a log index and an offset. The history comes last, so a truncated token is invalid.
+ * A token is one position for each group, and their history: `0.64-812-3.0-5f3a9c01d2e4`. The first number is
+ * the first shard, and each position is a number of shards, a log index and an offset. The history comes
+ * last, so a truncated token is invalid.
  */
 import type { FeedPosition } from "../../protocol/client/feed-messages.ts";
 import { SHARDS_MAX } from "../../protocol/limits.ts";
@@ -20,7 +21,10 @@ export function encodeToken({ history, positions }: TokenContent): string {
   return `${positions[0]!.shards.first}.${positions.map(positionText).join(".")}.${history}`;
 }
 
-/** Makes the tokens that differ from `content` only in the position `at`. Their cost does not depend on the number of groups. */
+/**
+ * Makes the tokens that differ from `content` only in the position `at`. Their cost does not depend on the
+ * number of groups.
+ */
 export function tokenMaker(content: TokenContent, at: number): (index: number, offset: number) => string {
   const { history, positions } = content;
   const before = [positions[0]!.shards.first, ...positions.slice(0, at).map(positionText)].join(".");

@@ -39,7 +39,10 @@ export class WatchEvent {
   readonly type: KeyType | undefined;
   /** The name of Redis' keyspace event, such as `set` or `hdel`; empty if there is none. */
   readonly operation: string;
-  /** When the key expires, in milliseconds since the Unix epoch. Infinity: never. `undefined`: the event does not tell. */
+  /**
+   * When the key expires, in milliseconds since the Unix epoch. Infinity: never. `undefined`: the event does
+   * not tell.
+   */
   readonly expiresAtMs: number | undefined;
   /** Only for `flush` and `reset`. */
   readonly slots: SlotRange | undefined;

@@ -1,6 +1,6 @@
 /**
- * A watch of a key or a prefix, for the client library and the HTTP API. It finds the positions to start from, lets `feed-reader.ts` follow
- * them, and turns the pages into events with tokens.
+ * A watch of a key or a prefix, for the client library and the HTTP API. It finds the positions to start
+ * from, lets `feed-reader.ts` follow them, and turns the pages into events with tokens.
  */
 import { decodeChanges } from "../../protocol/client/feed-codec.ts";
 import type { Change, FeedPosition, KeyFilter } from "../../protocol/client/feed-messages.ts";

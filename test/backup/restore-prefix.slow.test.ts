@@ -492,7 +492,8 @@ test("fields keep their deadlines, and those that have expired since are left ou
     await client.command(["HPEXPIREAT", key, LATER_MS, "FIELDS", 1, "f1"]);
   const script = "for _, key in ipairs(KEYS) do redis.call('hpexpire', key, 100, 'fields', 1, 'f0') end";
   await client.command(["EVAL", script, 2, "large", "small"]);
-  // This is the last change that is restored, so the key has not yet expired there, however long a step takes.
+  // This is the last change that is restored, so the key has not yet expired there, however long a step
+  // takes.
   await client.command(["HPEXPIRE", "gone", 100, "FIELDS", 1, "f0"]);
   await eventually("the fields expire", 30_000, async () => !(await client.exists("gone")));
   const state = await stateOf(client, "");

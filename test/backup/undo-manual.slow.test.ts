@@ -1,4 +1,6 @@
-/** Follows "Undo a mistake" in `docs/backup.md` on a terminal, in the shell that `docs/security.md` sets up. */
+/**
+ * Follows "Undo a mistake" in `docs/backup.md` on a terminal, in the shell that `docs/security.md` sets up.
+ */
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";

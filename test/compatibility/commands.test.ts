@@ -1,4 +1,7 @@
-/** The command lines of released versions are still accepted: every command, flag and option of their help texts. */
+/**
+ * The command lines of released versions are still accepted: every command, flag and option of their help
+ * texts.
+ */
 import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,7 @@
 /**
- * A cluster of version 0.4.0 with four Raft groups is upgraded while clients of both versions run transactions across groups. Old and
- * new nodes take turns as the coordinator, with participants of the other version, and each finishes what the other has left.
+ * A cluster of version 0.4.0 with four Raft groups is upgraded while clients of both versions run
+ * transactions across groups. Old and new nodes take turns as the coordinator, with participants of the other
+ * version, and each finishes what the other has left.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -69,7 +70,9 @@ function transferring(client: Client, transfer: Transfer, journal: string): Work
   });
 }
 
-/** Overwrites keys of all groups without reading them, and checks that it finds none of its earlier values. */
+/**
+ * Overwrites keys of all groups without reading them, and checks that it finds none of its earlier values.
+ */
 function overwriting(client: Client, prefix: string): Worker {
   const keys = ACCOUNTS.slice(0, 20).map((account) => `${prefix}:${account}`);
   let round = 0;

@@ -46,8 +46,8 @@ export type ReleasedSource = Release & {
 };
 
 /**
- * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out releases that the
- * history lacks, as in a shallow clone, and says so.
+ * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out
+ * releases that the history lacks, as in a shallow clone, and says so.
  */
 export async function releasedSources(releases: readonly Release[] = RELEASES): Promise<ReleasedSource[]> {
   const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);

@@ -1,4 +1,7 @@
-/** Programs that were written for released versions still find what they import, and run. `bun run types` checks their types. */
+/**
+ * Programs that were written for released versions still find what they import, and run. `bun run types`
+ * checks their types.
+ */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

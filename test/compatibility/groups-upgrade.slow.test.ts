@@ -1,4 +1,7 @@
-/** A cluster of version 0.3.0 with collections and several Raft groups is upgraded while its collections change and its groups split. */
+/**
+ * A cluster of version 0.3.0 with collections and several Raft groups is upgraded while its collections
+ * change and its groups split.
+ */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
@@ -16,7 +19,10 @@ const WAIT_MS_MAX = 30_000;
 const LISTS = Array.from({ length: 8 }, (_, n) => `queue:${n}`);
 const SETS = LISTS.map((key) => `${key}:workers`);
 
-/** Appends rising numbers to a list. A Redis command whose node stops has an unknown outcome, and is not repeated. */
+/**
+ * Appends rising numbers to a list. A Redis command whose node stops has an unknown outcome, and is not
+ * repeated.
+ */
 class Appender {
   readonly acknowledged: number[] = [];
   readonly #unknown = new Set<number>();
@@ -40,7 +46,10 @@ class Appender {
     }
   }
 
-  /** The list has each acknowledged number once and in order, and each number with an unknown outcome at most once. */
+  /**
+   * The list has each acknowledged number once and in order, and each number with an unknown outcome at most
+   * once.
+   */
   async check(): Promise<void> {
     const found = (await this.#client.command<string[]>(["LRANGE", this.#key, 0, -1])).map(Number);
     expect(found.filter((n) => !this.#unknown.has(n))).toEqual(this.acknowledged);

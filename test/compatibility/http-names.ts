@@ -1,11 +1,17 @@
-/** The names that a node offers on its HTTP port. The files `released/http-*.txt` were recorded with these functions. */
+/**
+ * The names that a node offers on its HTTP port. The files `released/http-*.txt` were recorded with these
+ * functions.
+ */
 
 interface Operation {
   readonly parameters: readonly { readonly name: string; readonly in: string }[];
   readonly responses: Readonly<Record<string, unknown>>;
 }
 
-/** Each route of the OpenAPI document, alone and with each of its parameters and statuses: `GET:/v1/keys:query=limit`. */
+/**
+ * Each route of the OpenAPI document, alone and with each of its parameters and statuses:
+ * `GET:/v1/keys:query=limit`.
+ */
 export async function routeNames(port: number): Promise<string[]> {
   const response = await fetch(`http://127.0.0.1:${port}/openapi.json`);
   const { paths } = (await response.json()) as { paths: Record<string, Record<string, Operation>> };
@@ -21,7 +27,9 @@ export async function routeNames(port: number): Promise<string[]> {
   );
 }
 
-/** Each metric with its type, and each series with the names of its labels: `flotilla_requests_total{kind}`. */
+/**
+ * Each metric with its type, and each series with the names of its labels: `flotilla_requests_total{kind}`.
+ */
 export async function metricNames(port: number): Promise<string[]> {
   const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
   const types = text.matchAll(/^# TYPE (\w+) (\w+)$/gm).map(([, name, type]) => `${name}:${type}`);

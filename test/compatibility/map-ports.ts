@@ -1,6 +1,6 @@
 /**
- * Preloaded into the processes of released nodes. A cluster remembers its ports, but a test must use free ones. `PORTS`
- * says which port stands for which: `17411=20123,17412=...`.
+ * Preloaded into the processes of released nodes. A cluster remembers its ports, but a test must use free
+ * ones. `PORTS` says which port stands for which: `17411=20123,17412=...`.
  */
 const ports = new Map(
   process.env.PORTS!.split(",").map((pair) => pair.split("=").map(Number) as [number, number]),

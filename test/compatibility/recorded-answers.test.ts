@@ -1,6 +1,6 @@
 /**
- * What 6f59d9b was asked and answered, recorded from its client, nodes and `bun run cli --json`. Today's nodes answer the
- * same bytes, and today's commands print at least the same fields.
+ * What 6f59d9b was asked and answered, recorded from its client, nodes and `bun run cli --json`. Today's
+ * nodes answer the same bytes, and today's commands print at least the same fields.
  */
 import { describe, expect, test } from "bun:test";
 import { decode } from "cbor-x";

@@ -1,4 +1,7 @@
-/** What `across`, `backup-across` and `export.jsonl` of version 0.4.0 hold. `released/README.md` describes them. */
+/**
+ * What `across`, `backup-across` and `export.jsonl` of version 0.4.0 hold. `released/README.md` describes
+ * them.
+ */
 import { expect } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
 import { LATER_MS } from "./released-data.ts";

@@ -1,4 +1,7 @@
-/** What the archives in `released/` hold, and how they are unpacked. `released/README.md` describes their contents. */
+/**
+ * What the archives in `released/` hold, and how they are unpacked. `released/README.md` describes their
+ * contents.
+ */
 import { expect } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * A cluster of each release is upgraded node by node while clients write and read. `SEED` selects the order and the node that is
- * killed; `ORDERS=all` tries every order.
+ * A cluster of each release is upgraded node by node while clients write and read. `SEED` selects the order
+ * and the node that is killed; `ORDERS=all` tries every order.
  */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
@@ -45,7 +45,9 @@ const untilRaised = (client: Client) =>
     return upgrade === null && levels.every((level) => level === THIS_PROGRAM.featureLevel);
   });
 
-/** Tries to create a key of each type in each way, and expects that all attempts succeed or all are refused. */
+/**
+ * Tries to create a key of each type in each way, and expects that all attempts succeed or all are refused.
+ */
 async function checkCollections(port: number, areAvailable: boolean): Promise<void> {
   using redis = await RespClient.connect(port);
   for (const type of COLLECTION_TYPES) {

@@ -12,8 +12,8 @@ export interface ProgramResult {
 }
 
 /**
- * Runs a file of `programs/` in a project of its own, which has the package at `root` as its dependency `flotilla`. With
- * `ports`, the program sees the ports of a `ReleasedCluster`.
+ * Runs a file of `programs/` in a project of its own, which has the package at `root` as its dependency
+ * `flotilla`. With `ports`, the program sees the ports of a `ReleasedCluster`.
  */
 export async function runProgram(
   root: string,

@@ -1,7 +1,7 @@
 /**
- * What `found` lacks of `released`, one line for each difference: every field must still be there, with a value of the
- * same type. More fields are fine, and so are other values. Every element of an array must have the fields of the first
- * one that was released. On either side, `null` and an empty array tell nothing.
+ * What `found` lacks of `released`, one line for each difference: every field must still be there, with a
+ * value of the same type. More fields are fine, and so are other values. Every element of an array must have
+ * the fields of the first one that was released. On either side, `null` and an empty array tell nothing.
  */
 export function missingFields(released: unknown, found: unknown, path = "answer"): string[] {
   if (found === undefined) return [`${path} is missing`];

@@ -1,4 +1,7 @@
-/** Released clients must work with one group for all shards, and while it splits. Those before 0.3.0 know nothing of groups. */
+/**
+ * Released clients must work with one group for all shards, and while it splits. Those before 0.3.0 know
+ * nothing of groups.
+ */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import type { KeyValue } from "../../protocol/messages.ts";

@@ -1,4 +1,7 @@
-/** Released engines read today's stores. Those before 0.3.0 refuse a table that has a revision or a collection. */
+/**
+ * Released engines read today's stores. Those before 0.3.0 refuse a table that has a revision or a
+ * collection.
+ */
 import { expect, test } from "bun:test";
 import { consoleLog } from "../../src/env/console-log.ts";
 import { systemClock } from "../../src/env/system-clock.ts";

@@ -1,4 +1,6 @@
-/** The code of earlier releases together with today's: their nodes, client library, engine and Redis replies. */
+/**
+ * The code of earlier releases together with today's: their nodes, client library, engine and Redis replies.
+ */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";

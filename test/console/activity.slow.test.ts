@@ -49,7 +49,8 @@ describe.skipIf(CHROMIUM === null)("activity", () => {
       const { steps } = (await (await fetch(url("v1/history"))).json()) as ClusterHistory;
       return steps.length > 1 && steps.at(-1)!.reads >= 100;
     });
-    // Steps count back from the time of each request, so the page may get the same reads spread over several of them.
+    // Steps count back from the time of each request, so the page may get the same reads spread over several
+    // of them.
     await visit(url(), (page) =>
       region(page, "Requests per second")
         .getByRole("img", { name: /^Highest value: [\d,]{2,}$/ })

@@ -1,4 +1,7 @@
-/** Runs the commands, variables and probes of the files in `deploy/` with the real executable, in network namespaces. */
+/**
+ * Runs the commands, variables and probes of the files in `deploy/` with the real executable, in network
+ * namespaces.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** The routes for the busiest keys and the request history, in a cluster whose nodes forward, redirect and fail. */
+/**
+ * The routes for the busiest keys and the request history, in a cluster whose nodes forward, redirect and
+ * fail.
+ */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -77,7 +80,8 @@ test("requests of all protocols count once, and a node that fails is reported as
     await other!.kill();
     const rest = await busiestOf(http);
     expect(rest.missing).toMatchObject([{ node: other!.id }]);
-    // The writes above may have been enough to start sampling, which hides the rarely used key b. Each remaining node knows one of these commands.
+    // The writes above may have been enough to start sampling, which hides the rarely used key b. Each
+    // remaining node knows one of these commands.
     expect(rest.keys[0]).toMatchObject({ key: "a", commands: { put: 1, INCR: 1 } });
   }));
 

@@ -1,4 +1,7 @@
-/** A cache with a size limit on real nodes: beside a job queue, and across restarts, snapshots, splits, backups and imports. */
+/**
+ * A cache with a size limit on real nodes: beside a job queue, and across restarts, snapshots, splits,
+ * backups and imports.
+ */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

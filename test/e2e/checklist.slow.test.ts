@@ -1,4 +1,6 @@
-/** Runs the commands of "From Redis to production" in `docs/deployment.md`. Only hosts and ports are replaced. */
+/**
+ * Runs the commands of "From Redis to production" in `docs/deployment.md`. Only hosts and ports are replaced.
+ */
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";

@@ -63,8 +63,8 @@ test("put, get and status, with a majority and without", async () => {
     await Promise.all(others.map((node) => node.kill("SIGKILL")));
     const broken = await cli(at, "status", "--json");
     expect(broken.code).toBe(1);
-    // The leader steps down only after an election timeout without followers. The last node also takes longer to declare
-    // the others dead, since its own connection may be the broken one.
+    // The leader steps down only after an election timeout without followers. The last node also takes longer
+    // to declare the others dead, since its own connection may be the broken one.
     await eventually("status says that nothing is available", 15_000, async () => {
       const { code, output } = await cli(at, "status", "--json");
       const { nodes, available } = JSON.parse(output);

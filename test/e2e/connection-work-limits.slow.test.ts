@@ -1,4 +1,7 @@
-/** The limits on the work that a client's node does itself, and the state that a refused command leaves behind. */
+/**
+ * The limits on the work that a client's node does itself, and the state that a refused command leaves
+ * behind.
+ */
 import { expect, test } from "bun:test";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";

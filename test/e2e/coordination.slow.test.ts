@@ -1,4 +1,7 @@
-/** Transactions, watches and locks, with the programs of `examples/`, while nodes and clients are killed and paused. */
+/**
+ * Transactions, watches and locks, with the programs of `examples/`, while nodes and clients are killed and
+ * paused.
+ */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
@@ -32,7 +35,9 @@ function start(
 const sumOf = (balances: readonly unknown[]): number =>
   balances.reduce((sum: number, each) => sum + Number(each), 0);
 
-/** Moves money, and counts its transfers in a key, so that a transfer which is applied twice or lost shows. */
+/**
+ * Moves money, and counts its transfers in a key, so that a transfer which is applied twice or lost shows.
+ */
 class Teller {
   acknowledged = 0;
   unknown = 0;
@@ -155,7 +160,8 @@ test("a paused leader is fenced off, and the election survives the loss of a nod
     const grace = start(cleanup, cluster, "leader-election/candidate.ts", "grace");
     await grace.says(/waits/);
 
-    // The lock's key holds the operand of the fence, so this is the write that the paused process may have in flight.
+    // The lock's key holds the operand of the fence, so this is the write that the paused process may have in
+    // flight.
     const fence = { key: "{scheduler}:lock", value: (await store.getText("{scheduler}:lock"))! };
     const writeAsAda = (): Promise<void> =>
       store.transaction((tx) => tx.put("{scheduler}other", ""), { fence });

@@ -1,6 +1,7 @@
 /**
- * Takes the course of docs/internals/course.md in a copy of the source tree. It runs the `console` blocks and applies the `diff` blocks, in their
- * order. In a block that is marked `console varying`, the output depends on timing or on the seed.
+ * Takes the course of docs/internals/course.md in a copy of the source tree. It runs the `console` blocks and
+ * applies the `diff` blocks, in their order. In a block that is marked `console varying`, the output depends
+ * on timing or on the seed.
  */
 import { expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -15,7 +16,9 @@ import { commandsOf, isShown, ShellSession, type ShownCommand } from "../support
 const PAGE = readFileSync(join(ROOT, "docs/internals/course.md"), "utf8");
 const COMMAND_MS_MAX = 180_000;
 const SETTLE_MS_MAX = 15_000;
-/** A reader types more slowly than the cluster settles, so the test may repeat commands that change nothing. */
+/**
+ * A reader types more slowly than the cluster settles, so the test may repeat commands that change nothing.
+ */
 const ONLY_LOOKS = /^bun run cli (--keyspace \w+ )?(status|log|explain|get)\b|^cart$/;
 
 test("the functions that the course names are in the files that it links to", () => {

@@ -1,4 +1,7 @@
-/** `flotilla demo` through its HTTP server, and with a script. The tests of the server share one demo, and run in order. */
+/**
+ * `flotilla demo` through its HTTP server, and with a script. The tests of the server share one demo, and run
+ * in order.
+ */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect } from "../../src/client/client.ts";
 import { LOAD_KEYSPACE } from "../../src/demo/load.ts";

@@ -24,7 +24,8 @@ test("a deposed leader of the system group does not answer keyspace requests fro
       cluster.isolate(leader, "stall");
       const name = `created${round}`;
       const { id } = await others.createKeyspace(name);
-      // The creation is acknowledged before these requests are sent. The old leader reads them when it continues.
+      // The creation is acknowledged before these requests are sent. The old leader reads them when it
+      // continues.
       connection.send(
         requestBytes({ kind: "listKeyspaces", consistency: "linearizable", forwarded: false }, 1),
       );

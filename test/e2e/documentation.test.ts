@@ -1,6 +1,6 @@
 /**
- * Checks the README and the pages in docs/: their programs run, their commands exist, and every command and flag is
- * documented.
+ * Checks the README and the pages in docs/: their programs run, their commands exist, and every command and
+ * flag is documented.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -32,7 +32,10 @@ function examples(language: string): Example[] {
   );
 }
 
-/** The shell commands in the examples that start with `start`: their arguments, without comments and redirections. */
+/**
+ * The shell commands in the examples that start with `start`: their arguments, without comments and
+ * redirections.
+ */
 function shellLines(start: string): string[] {
   return examples("sh")
     .flatMap(({ code }) => code.replaceAll(/ \\\n */g, " ").split("\n"))

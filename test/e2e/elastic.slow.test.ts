@@ -1,7 +1,7 @@
 /**
- * The life of an elastic cluster in real processes. It grows from one node to three and to five, and shrinks to three
- * other nodes. During the moves of each step a node is killed. All the while Flotilla's client works, and its history
- * is checked. Two Redis Cluster clients, which route requests themselves, work too.
+ * The life of an elastic cluster in real processes. It grows from one node to three and to five, and shrinks
+ * to three other nodes. During the moves of each step a node is killed. All the while Flotilla's client
+ * works, and its history is checked. Two Redis Cluster clients, which route requests themselves, work too.
  */
 import { expect, test } from "bun:test";
 import { Cluster } from "ioredis";
@@ -22,7 +22,10 @@ const REPLICAS = 3;
 const CLIENTS = 4;
 /** Replicas are copied slowly, one after the other. */
 const FLAGS = ["--redirect", "moved", "--move-mib-per-second", "1"] as const;
-/** Each shard also holds other data: a quarter of the bytes that may move per second, so that there is a middle. */
+/**
+ * Each shard also holds other data: a quarter of the bytes that may move per second, so that there is a
+ * middle.
+ */
 const BALLAST_KEYS = 16;
 const BALLAST = new Uint8Array(16_384);
 const CHANGE_MS_MAX = 60_000;
@@ -76,7 +79,8 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     await untilOn(cluster, ["n1", "n2", "n3"]);
     await untilAllWork("on three nodes");
 
-    // 3 → 5. Kills the leader of moving shards and of the system group, which plans the moves and sends the replicas.
+    // 3 → 5. Kills the leader of moving shards and of the system group, which plans the moves and sends the
+    // replicas.
     await Promise.all([n4.start(), n5.start()]);
     const driver = await inTheMiddle(cluster, operator, ["n4", "n5"], (status) => {
       const leader = leaderOfSystem(status);
@@ -109,8 +113,8 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
 }, 240_000);
 
 /**
- * Waits until some shards have moved to `newcomers` and others are still moving, and kills the node that `choose`
- * returns. Then checks that more moves were left at that time.
+ * Waits until some shards have moved to `newcomers` and others are still moving, and kills the node that
+ * `choose` returns. Then checks that more moves were left at that time.
  */
 async function inTheMiddle(
   cluster: TestCluster,
@@ -263,6 +267,9 @@ class Counter {
   }
 }
 
-/** Errors that nodes return during a failover, and that a client reports when a node crashes or has not started. */
+/**
+ * Errors that nodes return during a failover, and that a client reports when a node crashes or has not
+ * started.
+ */
 const PASSING =
   /\b(CLUSTERDOWN|LOADING|TRYAGAIN|TIMEOUT) |Connection (refused|reset|is closed)|closed the connection|Failed to refresh slots/;

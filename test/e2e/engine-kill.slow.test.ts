@@ -1,7 +1,7 @@
 /**
- * A process that writes to a store is killed again and again, in the same directory, also while it opens the store. The
- * store must then have everything that was acknowledged. Of the other batches, each writer's must be there up to some
- * number, and complete.
+ * A process that writes to a store is killed again and again, in the same directory, also while it opens the
+ * store. The store must then have everything that was acknowledged. Of the other batches, each writer's must
+ * be there up to some number, and complete.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -28,8 +28,8 @@ const directory = mkdtempSync(join(tmpdir(), "flotilla-kill-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /**
- * Starts the process and kills it after a random number of batches. Resolves to the last acknowledged number of each
- * writer.
+ * Starts the process and kills it after a random number of batches. Resolves to the last acknowledged number
+ * of each writer.
  */
 async function writeUntilKilled(store: string, random: Random): Promise<number[]> {
   const told = new Array<number>(WRITERS).fill(0);

@@ -1,6 +1,7 @@
 /**
- * Processes that crash, freeze and are partitioned, while clients write and read all the time. The tests print how long
- * a failover takes. `test/sim/cluster/partition.slow.test.ts` limits that time on a virtual clock.
+ * Processes that crash, freeze and are partitioned, while clients write and read all the time. The tests
+ * print how long a failover takes. `test/sim/cluster/partition.slow.test.ts` limits that time on a virtual
+ * clock.
  */
 import { expect, test } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
@@ -113,7 +114,8 @@ test.each([
         console.log(
           `from a freeze to a write in every shard: ${(performance.now() - frozenAt).toFixed(0)} ms`,
         );
-        // These requests wait in the sockets. The resumed node reads them first, while it still believes that it leads.
+        // These requests wait in the sockets. The resumed node reads them first, while it still believes that
+        // it leads.
         for (const [index, key] of keys.entries()) {
           connections[index]!.send(requestBytes({ kind: "get", key: utf8(key), consistency }));
         }

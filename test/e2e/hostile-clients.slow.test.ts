@@ -1,6 +1,6 @@
 /**
- * Malformed and excessive input to a running node. Each connection must end with a reason, memory must stay bounded,
- * and other clients must not notice anything.
+ * Malformed and excessive input to a running node. Each connection must end with a reason, memory must stay
+ * bounded, and other clients must not notice anything.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
@@ -171,7 +171,8 @@ describe("the node closes a Redis connection with a reason for", () => {
 });
 
 test("connections that were closed before the node accepts them do no harm", async () => {
-  // The kernel accepts them while the node is frozen. When it resumes, it gets sockets that are already closed.
+  // The kernel accepts them while the node is frozen. When it resumes, it gets sockets that are already
+  // closed.
   node.pause();
   try {
     for (let i = 0; i < 50; i++) {

@@ -366,7 +366,8 @@ test(
         longestMs = Math.max(longestMs, loopCpuMs(node!) - beforeMs);
       }
       expect((await response).text).toContain("of CPU time");
-      // Without a pause, one stall takes nearly all of the time. The shares of the two steps depend on the processor.
+      // Without a pause, one stall takes nearly all of the time. The shares of the two steps depend on the
+      // processor.
       expect(longestMs / (loopCpuMs(node!) - startMs)).toBeLessThan(0.85);
     }),
   TEST_MS,

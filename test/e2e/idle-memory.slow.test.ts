@@ -3,12 +3,15 @@ import { fileURLToPath } from "node:url";
 
 const SCRIPT = fileURLToPath(new URL("../support/idle-groups.ts", import.meta.url));
 const NODES = 3;
-/** Runs measure from 9.7 to 11.4. The limit leaves room for that variation, but not for a buffer of 4 KiB per group. */
+/**
+ * Runs measure from 9.7 to 11.4. The limit leaves room for that variation, but not for a buffer of 4 KiB per
+ * group.
+ */
 const KIB_PER_GROUP_MAX = 13;
 
 /**
- * The memory of three nodes with this many shards, in bytes. It is measured in a new process, without leftovers of
- * other tests.
+ * The memory of three nodes with this many shards, in bytes. It is measured in a new process, without
+ * leftovers of other tests.
  */
 async function held(shards: number): Promise<number> {
   // Compiled code counts as heap, and varies by megabytes with the duration of the start.

@@ -34,7 +34,10 @@ const itemOf = (key: string, value: Value): KeyItem => ({
 const strings = (keys: readonly string[]): KeyItem[] =>
   keys.map((key) => itemOf(key, { type: "string", bytes: utf8(key) }));
 
-/** Stops the leader of `key`, lets requests pile up for a moment, and kills it. Resolves at once, with the promise of its return. */
+/**
+ * Stops the leader of `key`, lets requests pile up for a moment, and kills it. Resolves at once, with the
+ * promise of its return.
+ */
 async function failOver(cluster: TestCluster, key: string): Promise<{ back: Promise<unknown> }> {
   const { shards } = await cluster.untilServing();
   const node = cluster.node(shards[shardOfSlot(slotOf(utf8(key)), SHARDS)]!.leader!);

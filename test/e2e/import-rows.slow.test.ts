@@ -14,7 +14,10 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const BY_ID = ["--key-column", "id"];
 let imports = 0;
 
-/** Imports a file under a new prefix, unless `options` name one. `stored` has the prefix's keys without it, and a hash as `field=value`. */
+/**
+ * Imports a file under a new prefix, unless `options` name one. `stored` has the prefix's keys without it,
+ * and a hash as `field=value`.
+ */
 async function load(name: string, content: string | Uint8Array, ...options: string[]) {
   const path = join(directory, name);
   writeFileSync(path, content);

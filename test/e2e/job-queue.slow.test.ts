@@ -41,7 +41,8 @@ async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
   await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 200);
 }
 
-// With 16 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the coordinator.
+// With 16 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
+// coordinator.
 test.each([
   { nodes: 3, groups: 1, round: 2500 },
   { nodes: 6, groups: 16, round: 100 },
@@ -63,7 +64,8 @@ test.each([
         sent += round;
       };
       while (alive.size > 0) {
-        // The clients use the leader of shard 0, which is also the coordinator, so its death interrupts their commands.
+        // The clients use the leader of shard 0, which is also the coordinator, so its death interrupts their
+        // commands.
         const leader = cluster.node((await cluster.untilServing()).shards[0]!.leader!);
         const node = alive.has(leader) ? leader : [...alive][0]!;
         alive.delete(node);

@@ -1,6 +1,6 @@
 /**
- * Keyspaces on three nodes: they are separate, and their data disappear when they are dropped, even if nodes are killed
- * meanwhile.
+ * Keyspaces on three nodes: they are separate, and their data disappear when they are dropped, even if nodes
+ * are killed meanwhile.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Leaderless keyspaces under faults of real processes, while a client works at a majority all the time. None of its puts and gets may
- * fail, and each get must return its last put.
+ * Leaderless keyspaces under faults of real processes, while a client works at a majority all the time. None
+ * of its puts and gets may fail, and each get must return its last put.
  */
 import { expect, test } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
@@ -47,7 +47,10 @@ async function expectAllServed(keyspace: Client, before: number): Promise<void> 
   await Promise.all(KEYS.map((key) => keyspace.put(key, String(before + 1))));
 }
 
-/** Waits until all replicas have the same, without another read or write that could help them. Returns what they have: `value` or `deleted`. */
+/**
+ * Waits until all replicas have the same, without another read or write that could help them. Returns what
+ * they have: `value` or `deleted`.
+ */
 async function untilEqual(keyspace: Client, keys: readonly string[]): Promise<readonly string[]> {
   return await eventually("all replicas have the same", CONVERGED_MS_MAX, async () => {
     const found = await Promise.all(keys.map((key) => keyspace.explain(key)));
@@ -78,7 +81,8 @@ test("a client at quorum does not notice that any of three nodes is killed or cu
     await background.stop();
     expect(new Set(await untilEqual(keyspace, [...BUSY, ...KEYS]))).toEqual(new Set(["value"]));
     expect(new Set(await untilEqual(keyspace, deleted))).toEqual(new Set(["deleted"]));
-    // After a power cut, the first node that is back serves alone, without a leader that could tell what there is.
+    // After a power cut, the first node that is back serves alone, without a leader that could tell what
+    // there is.
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await n2.start();
     expect(await keyspace.getText(KEYS[0]!, { consistency: "one" })).toBe("3");

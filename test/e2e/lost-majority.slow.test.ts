@@ -1,4 +1,7 @@
-/** A majority of the cluster is lost for good, with its disks. `cli recover` continues from the node that is left. */
+/**
+ * A majority of the cluster is lost for good, with its disks. `cli recover` continues from the node that is
+ * left.
+ */
 
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";

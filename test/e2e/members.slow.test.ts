@@ -1,6 +1,6 @@
 /**
- * Nodes that join, are lost, replaced and restarted, while clients write and read. `elastic.slow.test.ts` grows and shrinks
- * a cluster.
+ * Nodes that join, are lost, replaced and restarted, while clients write and read. `elastic.slow.test.ts`
+ * grows and shrinks a cluster.
  */
 import { expect, test } from "bun:test";
 import type { ClusterStatus } from "../../protocol/messages.ts";

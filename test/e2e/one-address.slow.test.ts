@@ -16,7 +16,10 @@ afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
 
 const keysOf = (prefix: string): string[] => Array.from({ length: 40 }, (_, i) => `${prefix}:${10 + i}`);
 
-/** Connections to the advertised addresses pass through `firewalls`, which reset them (`cut`) or drop their packets (`stall`). */
+/**
+ * Connections to the advertised addresses pass through `firewalls`, which reset them (`cut`) or drop their
+ * packets (`stall`).
+ */
 async function connectThroughOnePort(failure: "cut" | "stall" = "cut") {
   const ports = cluster().nodes.map(({ port }) => port);
   const forwarded = await TcpProxy.listen(ports[0]!);

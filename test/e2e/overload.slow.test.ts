@@ -12,8 +12,8 @@ const SEED = testSeed("overload");
 const LOAD = fileURLToPath(new URL("../../bench/load.ts", import.meta.url));
 const SHARDS = 8;
 /**
- * Each client has one write of 8 KiB in flight, 64 MiB in all. A cluster on two cores handles about a tenth of that per
- * second.
+ * Each client has one write of 8 KiB in flight, 64 MiB in all. A cluster on two cores handles about a tenth
+ * of that per second.
  */
 const CLIENTS = 8192;
 const VALUE_BYTES = 8192;

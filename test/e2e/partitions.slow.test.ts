@@ -1,6 +1,7 @@
 /**
- * Leaders that are cut off while clients write. The clients reach every node, and must be served by the majority without waiting for a timeout.
- * `ROUNDS=5 bun test test/e2e/partitions.slow.test.ts` measures: the tests print the median and the longest time.
+ * Leaders that are cut off while clients write. The clients reach every node, and must be served by the
+ * majority without waiting for a timeout. `ROUNDS=5 bun test test/e2e/partitions.slow.test.ts` measures: the
+ * tests print the median and the longest time.
  */
 import { test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -13,7 +14,10 @@ import { RawConnection } from "../support/raw-connection.ts";
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
 const SHARDS = 4;
 const TEST_MS_MAX = 120_000 + ROUNDS * 20_000;
-/** No request times out during a test, so a request that waits for the old leader blocks its client and fails the test. */
+/**
+ * No request times out during a test, so a request that waits for the old leader blocks its client and fails
+ * the test.
+ */
 const REQUEST_TIMEOUT_MS = 4 * TEST_MS_MAX;
 const FLAGS = ["--request-timeout-ms", String(REQUEST_TIMEOUT_MS)];
 

@@ -43,7 +43,10 @@ async function expectFiller(client: Client): Promise<void> {
   expect(entries.filter(({ value }) => fromUtf8(value) === FILLER.value).length).toBe(FILLER.count);
 }
 
-/** Checks that each bank's balances follow from its journal, which keeps their sum. Returns the number of transfers. */
+/**
+ * Checks that each bank's balances follow from its journal, which keeps their sum. Returns the number of
+ * transfers.
+ */
 async function audit(client: Client): Promise<number> {
   let transfers = 0;
   for (const bank of banks) {

@@ -1,6 +1,7 @@
 /**
- * Nodes that crash and return, lose their majority, or are stopped. Tests on a virtual clock limit the times: `partition.slow.test.ts`
- * and `leader-transfer.test.ts` in `test/sim/cluster` for nodes, and `src/client/cluster-client.test.ts` for the client.
+ * Nodes that crash and return, lose their majority, or are stopped. Tests on a virtual clock limit the times:
+ * `partition.slow.test.ts` and `leader-transfer.test.ts` in `test/sim/cluster` for nodes, and
+ * `src/client/cluster-client.test.ts` for the client.
  */
 import { expect, test } from "bun:test";
 import type { ErrorName } from "../../protocol/errors.ts";
@@ -40,8 +41,8 @@ const put = (key: string, value: string): ClientRequest => ({
 });
 
 /**
- * Another key of the same shard. A write that times out may still be applied, so rejected writes use this key instead
- * of the checked one.
+ * Another key of the same shard. A write that times out may still be applied, so rejected writes use this key
+ * instead of the checked one.
  */
 const beside = (key: string): string => `{${key}}refused`;
 
@@ -101,8 +102,8 @@ test("a node that was down catches up, and can then replace another one", async 
 }, 60_000);
 
 /**
- * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still answers stale
- * reads.
+ * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still
+ * answers stale reads.
  */
 async function expectRefusals(node: NodeProcess, keys: readonly string[]): Promise<void> {
   const startedAt = performance.now();

@@ -1,6 +1,6 @@
 /**
- * Cluster clients read from replicas, scan all nodes and use shard channels, in both redirect modes. Every key and message must come
- * exactly once.
+ * Cluster clients read from replicas, scan all nodes and use shard channels, in both redirect modes. Every
+ * key and message must come exactly once.
  */
 import { expect, test } from "bun:test";
 import { Cluster } from "ioredis";

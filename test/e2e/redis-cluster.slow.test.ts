@@ -1,6 +1,6 @@
 /**
- * Redis Cluster clients on real nodes. They use CLUSTER SLOTS or NODES, route requests themselves, and follow MOVED. A
- * node is killed while they work.
+ * Redis Cluster clients on real nodes. They use CLUSTER SLOTS or NODES, route requests themselves, and follow
+ * MOVED. A node is killed while they work.
  */
 import { describe, expect, test } from "bun:test";
 import { RedisClient } from "bun";

@@ -1,4 +1,7 @@
-/** `import --follow` of a Redis 8.8 and a Valkey 9.1 whose clients use the commands and options that Redis 7.4 lacks. */
+/**
+ * `import --follow` of a Redis 8.8 and a Valkey 9.1 whose clients use the commands and options that Redis 7.4
+ * lacks.
+ */
 import { afterEach, expect, test } from "bun:test";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";

@@ -1,4 +1,7 @@
-/** Random writes go to a real Redis server while it is followed. The import is killed, and so is a node. `PEERS` names another server, or `all`. */
+/**
+ * Random writes go to a real Redis server while it is followed. The import is killed, and so is a node.
+ * `PEERS` names another server, or `all`.
+ */
 import { describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";

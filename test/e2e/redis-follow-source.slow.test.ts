@@ -1,4 +1,6 @@
-/** `import --follow` must not harm its source, and must tell the source's own deletions from those of clients. */
+/**
+ * `import --follow` must not harm its source, and must tell the source's own deletions from those of clients.
+ */
 
 import { afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

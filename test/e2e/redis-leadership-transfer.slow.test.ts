@@ -1,6 +1,7 @@
 /**
- * Redis clients without knowledge of leaders, during leadership transfers. If a leader rejects a command because it
- * transfers its leadership, the next leader executes it, exactly once, and the writes of a pipeline keep their order.
+ * Redis clients without knowledge of leaders, during leadership transfers. If a leader rejects a command
+ * because it transfers its leadership, the next leader executes it, exactly once, and the writes of a
+ * pipeline keep their order.
  */
 import { expect, test } from "bun:test";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
@@ -15,8 +16,8 @@ const SHARDS = 4;
 const ROUNDS_AHEAD = 8;
 
 /**
- * Writes one key on one connection, with several rounds in flight. If a write fails, is repeated or changes its place,
- * a reply differs from the expected one.
+ * Writes one key on one connection, with several rounds in flight. If a write fails, is repeated or changes
+ * its place, a reply differs from the expected one.
  */
 class PipelinedWriter {
   readonly #connection: RawConnection;

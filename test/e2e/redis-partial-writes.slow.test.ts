@@ -1,4 +1,7 @@
-/** `CLUSTERDOWN` promises that nothing was done, so a write that reached only some of its shards must not reply with it. */
+/**
+ * `CLUSTERDOWN` promises that nothing was done, so a write that reached only some of its shards must not
+ * reply with it.
+ */
 import { expect, test } from "bun:test";
 import { RedisClient } from "bun";
 import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";

@@ -1,4 +1,7 @@
-/** Data of every type and encoding goes from each installed version of Redis and Valkey to a cluster, and back. */
+/**
+ * Data of every type and encoding goes from each installed version of Redis and Valkey to a cluster, and
+ * back.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** Required authentication and TLS through restarts, joins and lifting. The tests share one cluster, and build on each other. */
+/**
+ * Required authentication and TLS through restarts, joins and lifting. The tests share one cluster, and build
+ * on each other.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

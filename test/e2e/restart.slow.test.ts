@@ -1,4 +1,7 @@
-/** Nodes and clusters that are started again: with as few flags as possible, after changes, and without the others. */
+/**
+ * Nodes and clusters that are started again: with as few flags as possible, after changes, and without the
+ * others.
+ */
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

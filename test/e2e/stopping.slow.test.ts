@@ -1,4 +1,7 @@
-/** A node under a terminal, a shell, a supervisor and a container: what signals do, and what happens when nothing reads its output. */
+/**
+ * A node under a terminal, a shell, a supervisor and a container: what signals do, and what happens when
+ * nothing reads its output.
+ */
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -109,7 +112,8 @@ test("a signal during the start stops the process as soon as signals are handled
 
 test.each([
   ["a shell that ignores it", ["sh", "-c", `trap "" HUP; exec "$@"`, "sh", ...NODE]],
-  // At level 0 with a socket as its input, bash acts as a remote shell and runs startup files, which overwrite `_`. A terminal's shell does not.
+  // At level 0 with a socket as its input, bash acts as a remote shell and runs startup files, which
+  // overwrite `_`. A terminal's shell does not.
   [
     "nohup and bun run",
     ["env", "SHLVL=1", "bash", "-c", `nohup "$@"`, "bash", process.execPath, "run", "node"],

@@ -1,4 +1,7 @@
-/** Rules, passwords and the audit log on a real node. `test/generated/permissions.slow.test.ts` covers each command. */
+/**
+ * Rules, passwords and the audit log on a real node. `test/generated/permissions.slow.test.ts` covers each
+ * command.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** The limits on the work and memory of a command, on three nodes with the default limits. `test/generated` covers every command. */
+/**
+ * The limits on the work and memory of a command, on three nodes with the default limits. `test/generated`
+ * covers every command.
+ */
 import { describe, expect, test } from "bun:test";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -120,7 +123,8 @@ describe("three nodes", () => {
         keyspace,
       );
       expect(reply).toMatch(expected);
-      // Each read leaves a copy of the value as garbage. On a large machine, up to 1 GiB of it gathers before a collection.
+      // Each read leaves a copy of the value as garbage. On a large machine, up to 1 GiB of it gathers before
+      // a collection.
       expect(growthBytes).toBeLessThan(1536 * MIB);
     },
     TEST_MS,
@@ -201,7 +205,8 @@ test(
         expect(await client.call("EVAL", "while true do end", "0")).toStartWith(
           "-ERR the script ran for more than 1000 ms",
         );
-        // The script runs until it sees the clock jump. It compares all consecutive readings, because the pause may come at any point.
+        // The script runs until it sees the clock jump. It compares all consecutive readings, because the
+        // pause may come at any point.
         const script = `
         local function now() local time = redis.call('time') return time[1] * 1000 + time[2] / 1000 end
         local after = now()

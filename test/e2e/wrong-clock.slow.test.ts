@@ -1,4 +1,7 @@
-/** One of three real nodes has a wrong wall clock for a while. `test/sim/cluster/clocks.slow.test.ts` has more cases. */
+/**
+ * One of three real nodes has a wrong wall clock for a while. `test/sim/cluster/clocks.slow.test.ts` has more
+ * cases.
+ */
 import { expect, test } from "bun:test";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";

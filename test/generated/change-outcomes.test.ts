@@ -1,4 +1,7 @@
-/** A request that may have changed the cluster is never reported as not done. The cases come from the table of requests. */
+/**
+ * A request that may have changed the cluster is never reported as not done. The cases come from the table of
+ * requests.
+ */
 import { describe, expect, test } from "bun:test";
 import { PARTICIPANT_REQUESTS } from "../../protocol/client/participant-requests.ts";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";

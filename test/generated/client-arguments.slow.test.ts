@@ -29,7 +29,10 @@ const OPTIONS = ["consistency", "context", "ttlMs", "expiresAtMs", "after", "lim
 
 const detached = new Uint8Array(4);
 detached.buffer.transfer();
-/** None of these is an address, so every call stays with the test's node. None is a number of replicas that a call would wait for. */
+/**
+ * None of these is an address, so every call stays with the test's node. None is a number of replicas that a
+ * call would wait for.
+ */
 const VALUES: readonly unknown[] = [
   ...[undefined, null, true, false, Symbol("symbol"), () => undefined],
   ...[0, 1, -1, 1.5, 17, 1023, 2 ** 32, Number.MAX_SAFE_INTEGER, Number.NaN, Number.POSITIVE_INFINITY],

@@ -1,4 +1,7 @@
-/** Well-formed calls of every client method. The type checker demands an entry in one of the two tables for each new method. */
+/**
+ * Well-formed calls of every client method. The type checker demands an entry in one of the two tables for
+ * each new method.
+ */
 import { expect } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { AsyncMethodName } from "../../src/client/checked-methods.ts";
@@ -183,7 +186,10 @@ type ClusterSamples = {
   [Name in Exclude<MethodName, keyof ReturnType<typeof keySamples>>]: Parameters<Client[Name]>;
 };
 
-/** The arguments of the methods that take no key. `address` is that of the node n1. No call changes the members of the cluster. */
+/**
+ * The arguments of the methods that take no key. `address` is that of the node n1. No call changes the
+ * members of the cluster.
+ */
 export function clusterSamples(address: string): ClusterSamples {
   const stranger = nodeId("stranger");
   return {
@@ -226,7 +232,10 @@ export function clusterSamples(address: string): ClusterSamples {
   };
 }
 
-/** Calls a method as a program without types does, and collects the entries of a scan or a watch. A synchronous exception stays synchronous. */
+/**
+ * Calls a method as a program without types does, and collects the entries of a scan or a watch. A
+ * synchronous exception stays synchronous.
+ */
 export function invoke(client: Client, method: string, args: readonly unknown[]): Promise<unknown> {
   const result = Reflect.apply(client[method as MethodName], client, args);
   if (method === "watch") return currentKeysOf(result);

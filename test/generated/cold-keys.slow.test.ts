@@ -1,4 +1,7 @@
-/** Every Redis command on keys that are only on the disk has the outcome that it has in memory, and blocks no node. */
+/**
+ * Every Redis command on keys that are only on the disk has the outcome that it has in memory, and blocks no
+ * node.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";

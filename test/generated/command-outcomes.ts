@@ -42,7 +42,10 @@ const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
   // No import runs, so there is no mark, whatever the state of the key.
   importmark: ["EVAL", "return false", "1"],
 };
-/** Of these replies only the type and the sign are compared, since the rest depends on the time or on the storage format. */
+/**
+ * Of these replies only the type and the sign are compared, since the rest depends on the time or on the
+ * storage format.
+ */
 const INEXACT = /^(p?ttl|dump|memory|object) /;
 
 /** Whether Redis 7.2 lacks the command or an option of the sample. */

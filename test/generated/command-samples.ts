@@ -1,6 +1,6 @@
 /**
- * Valid invocations of every Redis command and subcommand. A command without arguments needs no entry. Any other command fails the
- * generated tests until it has an entry in `ARGUMENTS`.
+ * Valid invocations of every Redis command and subcommand. A command without arguments needs no entry. Any
+ * other command fails the generated tests until it has an entry in `ARGUMENTS`.
  */
 
 import { slotOf } from "../../protocol/slots.ts";
@@ -19,7 +19,10 @@ export interface CommandSample {
   readonly command: Command;
   /** The invocation with its placeholders, such as `rename <both> <write>`. */
   readonly text: string;
-  /** The access that each key needs. It is stated independently of the command table, so that tests can check the table. */
+  /**
+   * The access that each key needs. It is stated independently of the command table, so that tests can check
+   * the table.
+   */
   readonly keyUses: readonly KeyUse[];
   /** The sample succeeds if its keys were made by `createKey` with this type and an integer. */
   readonly type: KeyType;

@@ -1,6 +1,6 @@
 /**
- * Sends each connection command of the table while a node starts, has no leader and stops. The next command must find the connection
- * in the state that a healthy node gives it, or not run at all.
+ * Sends each connection command of the table while a node starts, has no leader and stops. The next command
+ * must find the connection in the state that a healthy node gives it, or not run at all.
  */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -103,7 +103,8 @@ async function statesAtRestart(node: NodeProcess, newDatabase: number): Promise<
 async function prepare(cluster: TestCluster): Promise<States> {
   using admin = await RespClient.connect(cluster.nodes[0]!.port);
   expect(await admin.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all")).toBe("+OK");
-  // The first SELECT of a database is a write to the system group, which may time out on a busy machine. That rightly closes the connection.
+  // The first SELECT of a database is a write to the system group, which may time out on a busy machine. That
+  // rightly closes the connection.
   return eventually("a healthy node closes only the connection that quits", 30_000, async () => {
     const healthy = await statesOn(cluster.nodes[0]!, 2);
     expect(LINES.filter((line) => healthy[line] === undefined)).toEqual(["quit"]);
@@ -111,7 +112,10 @@ async function prepare(cluster: TestCluster): Promise<States> {
   });
 }
 
-/** Runs `body` with an ioredis and a node-redis client of the user `app` in database 3, which write all the time. */
+/**
+ * Runs `body` with an ioredis and a node-redis client of the user `app` in database 3, which write all the
+ * time.
+ */
 async function withLibraries({ port }: NodeProcess, body: () => Promise<void>): Promise<void> {
   const login = { username: "app", password: "secret" };
   const ioredis = new Redis({

@@ -1,6 +1,7 @@
 /**
- * Requests across groups, at one size and at ten times that size: the CPU time of the node's event loop grows linearly, and the memory
- * of large requests is released. Nothing here depends on wall time, so a busy machine only makes the tests slower. Linux only.
+ * Requests across groups, at one size and at ten times that size: the CPU time of the node's event loop grows
+ * linearly, and the memory of large requests is released. Nothing here depends on wall time, so a busy
+ * machine only makes the tests slower. Linux only.
  */
 import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
@@ -25,7 +26,10 @@ const GROUPS = 4;
 const MIB = 1024 * 1024;
 /** Only ends a test that hangs. */
 const TIMEOUT_MS = 900_000;
-/** Pipelines and transactions of all commands would take too long. These stand for reads, blind writes, scripts and blocking commands. */
+/**
+ * Pipelines and transactions of all commands would take too long. These stand for reads, blind writes,
+ * scripts and blocking commands.
+ */
 const REPEATED = /^(mget|mset|del|eval|sunionstore|blpop)$/;
 const COLLECTOR = join(import.meta.dir, "../support/collect-on-signal.ts");
 

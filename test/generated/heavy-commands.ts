@@ -1,4 +1,7 @@
-/** Turns the sample of a command into requests that cost a node much more than their size suggests, and defines the keys that they use. */
+/**
+ * Turns the sample of a command into requests that cost a node much more than their size suggests, and
+ * defines the keys that they use.
+ */
 import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
 import type { CommandSample } from "./command-samples.ts";
 import type { KeyType } from "./key-types.ts";
@@ -14,7 +17,10 @@ export const SHAPES = ["many", "large"] as const;
 export type Shape = (typeof SHAPES)[number];
 
 const MIB = 1024 * 1024;
-/** How often an argument is repeated. Each argument of a command without keys is cheap, so it takes more of them. */
+/**
+ * How often an argument is repeated. Each argument of a command without keys is cheap, so it takes more of
+ * them.
+ */
 const REPEATS = { withKeys: 20_000, withoutKeys: 200_000 } as const;
 const ELEMENTS = 10_000;
 const HUGE = "2000000000";
@@ -24,7 +30,10 @@ const LARGEST = "a".repeat(8 * MIB);
 /** A sorted set stores each member twice, and one command may write 12 MiB. */
 const LARGEST_MEMBER = LARGEST.slice(0, 5 * MIB);
 
-/** The commands that create a key. It has the elements that the samples name: `7`, and the entry `7-0` that is pending in `group`. */
+/**
+ * The commands that create a key. It has the elements that the samples name: `7`, and the entry `7-0` that is
+ * pending in `group`.
+ */
 export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
   const large = [LARGEST_MEMBER, `${LARGEST_MEMBER}b`];
   const batches =
@@ -73,7 +82,10 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
   }
 }
 
-/** Repeated keys and arguments, huge counts, long patterns and the largest values, in each place where the command may take them. */
+/**
+ * Repeated keys and arguments, huge counts, long patterns and the largest values, in each place where the
+ * command may take them.
+ */
 export function heavyCommands(
   sample: CommandSample,
   keys: readonly [string, string],

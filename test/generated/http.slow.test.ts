@@ -1,4 +1,7 @@
-/** Every HTTP route as limited users, every Redis command through HTTP, and the routes on keys in every keyspace and key state. */
+/**
+ * Every HTTP route as limited users, every Redis command through HTTP, and the routes on keys in every
+ * keyspace and key state.
+ */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";

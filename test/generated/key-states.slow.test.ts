@@ -1,6 +1,6 @@
 /**
- * Every client method and Redis command on keys, in every kind of keyspace and every state of the key. The expected results of methods
- * are in `client-samples.ts`; those of commands come from a Redis server.
+ * Every client method and Redis command on keys, in every kind of keyspace and every state of the key. The
+ * expected results of methods are in `client-samples.ts`; those of commands come from a Redis server.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client, FlotillaError } from "../../src/client/client.ts";
@@ -34,7 +34,9 @@ import { COLLECTION_TYPES, type KeyType } from "./key-types.ts";
 const KEY_COMMANDS = COMMAND_SAMPLES.filter(({ keyUses }) => keyUses.length > 0);
 const PATHS = ["alone", "multi", "script"] as const;
 
-/** On a busy machine the client must not repeat a leaderless write: a repeated deletion reports a missing key. */
+/**
+ * On a busy machine the client must not repeat a leaderless write: a repeated deletion reports a missing key.
+ */
 const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 };
 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });

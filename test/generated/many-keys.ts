@@ -8,7 +8,10 @@ export const MANY_KEYS_SAMPLES: readonly CommandSample[] = COMMAND_SAMPLES.filte
   (sample) => sample.keyUses.length > 0 && wordsPerKey(sample) !== undefined,
 );
 
-/** Repeats the last key of a sample until the command names all `keys`. The number of keys, and the ids that follow STREAMS, grow with it. */
+/**
+ * Repeats the last key of a sample until the command names all `keys`. The number of keys, and the ids that
+ * follow STREAMS, grow with it.
+ */
 export function withKeys(sample: CommandSample, keys: readonly string[]): string[] {
   const words = sample
     .args({ keys: [PLACEHOLDER, PLACEHOLDER], prefix: "", channel: "" })

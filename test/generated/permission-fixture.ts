@@ -1,4 +1,7 @@
-/** The data of the permission tests: keys whose prefix says which access the user with `KEY_RULES` has, in several keyspaces. */
+/**
+ * The data of the permission tests: keys whose prefix says which access the user with `KEY_RULES` has, in
+ * several keyspaces.
+ */
 import { expect } from "bun:test";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import type { TestCluster } from "../support/cluster.ts";

@@ -1,7 +1,7 @@
 /**
- * Sends every Redis command (alone, in MULTI and in a script) and every request of the binary protocol to a real node, as users that are
- * limited by command, key, channel and keyspace. Allowed use must end as it does for an unlimited user. Other use must be refused and
- * change nothing. No reply may contain foreign data.
+ * Sends every Redis command (alone, in MULTI and in a script) and every request of the binary protocol to a
+ * real node, as users that are limited by command, key, channel and keyspace. Allowed use must end as it does
+ * for an unlimited user. Other use must be refused and change nothing. No reply may contain foreign data.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
@@ -126,7 +126,10 @@ describe("Redis commands", () => {
     };
   }
 
-  /** Each way to replace one of the sample's names with one that `byKey` has less access to, and whether that access suffices. */
+  /**
+   * Each way to replace one of the sample's names with one that `byKey` has less access to, and whether that
+   * access suffices.
+   */
   function keyVariants({ text, keyUses }: CommandSample): [names: SampleNames, isAllowed: boolean][] {
     return ["read", "write", "foreign"].flatMap((prefix): [SampleNames, boolean][] => {
       const allowed = ALLOWED_USES[prefix]!;

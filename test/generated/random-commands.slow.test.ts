@@ -1,4 +1,7 @@
-/** Seeded random arguments for every Redis command and data request: the node replies, reports no internal error, and restarts. */
+/**
+ * Seeded random arguments for every Redis command and data request: the node replies, reports no internal
+ * error, and restarts.
+ */
 import { beforeAll, expect, test } from "bun:test";
 import fc from "fast-check";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
@@ -17,11 +20,17 @@ import { createKey } from "./key-types.ts";
 
 const SEED = testSeed("random commands");
 const ROUNDS = Number(process.env.ROUNDS ?? 2);
-/** Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the later tests need. */
+/**
+ * Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the
+ * later tests need.
+ */
 const TEST_MS_MAX = 300_000 * ROUNDS;
 const LEADERLESS = ["lww", "siblings", "counter"] as const;
 const INTERNAL = /^-.*(internal|unexpected (?!symbol)|TypeError|RangeError)/im;
-/** With valid arguments, these commands delay or suppress replies by design. They get only words that are invalid for them. */
+/**
+ * With valid arguments, these commands delay or suppress replies by design. They get only words that are
+ * invalid for them.
+ */
 const SILENCING = new Set(["client|pause", "client|reply", "wait"]);
 
 const KEYS = ["{t}a", "{t}b", "other", ""];

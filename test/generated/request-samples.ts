@@ -1,4 +1,7 @@
-/** Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not compile without a row. */
+/**
+ * Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not
+ * compile without a row.
+ */
 
 import type { KeyComparison, KeyOperation } from "../../protocol/client/transaction-messages.ts";
 import { type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";

@@ -1,4 +1,7 @@
-/** Every command on several keys or on a whole database: what it does with keys of different shards, and whether it pins the group. */
+/**
+ * Every command on several keys or on a whole database: what it does with keys of different shards, and
+ * whether it pins the group.
+ */
 import { expect, test } from "bun:test";
 import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";

@@ -1,4 +1,7 @@
-/** Keys and values that are empty, binary or at the size limit survive snapshots, repair and restarts in every kind of keyspace. */
+/**
+ * Keys and values that are empty, binary or at the size limit survive snapshots, repair and restarts in every
+ * kind of keyspace.
+ */
 import { expect, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Client } from "../../src/client/client.ts";

@@ -1,4 +1,7 @@
-/** Every command accepts keys that are empty, binary or at the size limit, and refuses longer ones, however it is sent. */
+/**
+ * Every command accepts keys that are empty, binary or at the size limit, and refuses longer ones, however it
+ * is sent.
+ */
 import { describe, expect, test } from "bun:test";
 import { CALL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";

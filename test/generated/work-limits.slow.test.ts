@@ -1,4 +1,7 @@
-/** Every command of the table, with arguments that make it expensive: the node keeps serving other clients, within bounded memory. */
+/**
+ * Every command of the table, with arguments that make it expensive: the node keeps serving other clients,
+ * within bounded memory.
+ */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";

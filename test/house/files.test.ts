@@ -37,7 +37,10 @@ test("the manual has at most 16 pages and 28,000 words, and only two pages name 
   expect(["README.md", ...pages].filter(namesVersions)).toEqual(["docs/performance.md", "docs/upgrade.md"]);
 });
 
-/** `target` is a path from the root of the repository, with an optional anchor. Only the anchors of Markdown files are checked. */
+/**
+ * `target` is a path from the root of the repository, with an optional anchor. Only the anchors of Markdown
+ * files are checked.
+ */
 function exists(target: string): boolean {
   const [path, anchor] = target.split("#") as [string, string?];
   if (!existsSync(join(ROOT, path))) return false;

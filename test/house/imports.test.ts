@@ -1,6 +1,6 @@
 /**
- * Checks which folder may import which, and what the pure parts may not use. The rules apply to released code, not to
- * tests.
+ * Checks which folder may import which, and what the pure parts may not use. The rules apply to released
+ * code, not to tests.
  */
 import { describe, expect, test } from "bun:test";
 import { type Import, importsOf, isTest, places, type SourceFile, sourceFiles } from "./source-files.ts";
@@ -136,7 +136,10 @@ function violations(files: readonly SourceFile[]): string[] {
   );
 }
 
-/** Groups of files of which each imports all others, directly or through them: Tarjan's strongly connected components. */
+/**
+ * Groups of files of which each imports all others, directly or through them: Tarjan's strongly connected
+ * components.
+ */
 function importCycles(files: readonly Pick<SourceFile, "path" | "text">[]): string[][] {
   const targets = new Map(
     files.map(({ path, text }) => [path, importsOf(path, text).map(({ target }) => target)]),

@@ -1,4 +1,7 @@
-/** The work and the result of a step do not depend on the groups of its keys, or on the other commands of its connection. */
+/**
+ * The work and the result of a step do not depend on the groups of its keys, or on the other commands of its
+ * connection.
+ */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { FetchedKeys } from "../../src/coordinator/fetched-keys.ts";
 import { Runs } from "../../src/coordinator/runs.ts";

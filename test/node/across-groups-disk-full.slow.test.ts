@@ -55,7 +55,10 @@ test("reads across groups work on a full disk, and writes name it", async () => 
   await waiting;
 });
 
-/** Answers the coordinator's requests as a full disk would if `decide` says so, and otherwise passes them on once it has resolved. */
+/**
+ * Answers the coordinator's requests as a full disk would if `decide` says so, and otherwise passes them on
+ * once it has resolved.
+ */
 function intercept(decide: (request: ParticipantRequest) => Promise<"full" | undefined>): void {
   spyOn(CoordinatorRouter.prototype, "toParticipant").mockImplementation(async function (
     this: CoordinatorRouter,

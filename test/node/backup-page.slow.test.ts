@@ -1,4 +1,7 @@
-/** Runs the commands of docs/backup.md in their order. A node in this process stands for each cluster that the page starts. */
+/**
+ * Runs the commands of docs/backup.md in their order. A node in this process stands for each cluster that the
+ * page starts.
+ */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -44,7 +44,10 @@ async function open(
   return cleanup.use(await Client.open({ addresses, requestTimeoutMs: 20_000, ...options }, env));
 }
 
-/** Lists the routes of the atomic requests that a node gets. It executes those that `losesResponse` accepts, but answers TIMEOUT. */
+/**
+ * Lists the routes of the atomic requests that a node gets. It executes those that `losesResponse` accepts,
+ * but answers TIMEOUT.
+ */
 function routesAt({ handler }: MemoryNode, losesResponse = (_request: ClientRequest) => false): string[] {
   const routes: string[] = [];
   const execute = handler.execute.bind(handler);

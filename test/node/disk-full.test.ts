@@ -1,6 +1,6 @@
 /**
- * A whole node on a disk without room for one small file. The metadata that the cluster agreed on must be stored
- * elsewhere too.
+ * A whole node on a disk without room for one small file. The metadata that the cluster agreed on must be
+ * stored elsewhere too.
  */
 import { expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";

@@ -1,4 +1,7 @@
-/** Redis pipelines on three real nodes with one shard: what they add to the log, and what a failover does to them. */
+/**
+ * Redis pipelines on three real nodes with one shard: what they add to the log, and what a failover does to
+ * them.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, mock, spyOn, test } from "bun:test";
 import { nodeId, shardId } from "../../protocol/ids.ts";
 import type { ShardStatus } from "../../protocol/messages.ts";

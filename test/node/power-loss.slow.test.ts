@@ -1,8 +1,9 @@
 /**
- * A whole node with its log store and engine, on a disk that loses power at random writes, syncs, renames and removals,
- * and then forgets unsynced data. Tiny memtables and segments make flushes, compactions and deleted segments part of
- * every run. After each power loss, acknowledged writes are there, other writes are there completely or not at all, and
- * no write was applied twice. That includes the pages of lists, which reach the engine later than their keys.
+ * A whole node with its log store and engine, on a disk that loses power at random writes, syncs, renames and
+ * removals, and then forgets unsynced data. Tiny memtables and segments make flushes, compactions and deleted
+ * segments part of every run. After each power loss, acknowledged writes are there, other writes are there
+ * completely or not at all, and no write was applied twice. That includes the pages of lists, which reach the
+ * engine later than their keys.
  */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
@@ -26,7 +27,10 @@ const LOSSES = 4;
 const KEYS = 12;
 const LISTS = 2;
 const LIST_LENGTH_MAX = 40;
-/** Appends the next number to a list, and drops its oldest element. Elements differ in length, so an edit of an outdated page damages it. */
+/**
+ * Appends the next number to a list, and drops its oldest element. Elements differ in length, so an edit of
+ * an outdated page damages it.
+ */
 const PUSH = `
 local next = tonumber(string.match(redis.call('lindex', KEYS[1], -1) or '0', '%d+')) + 1
 if redis.call('rpush', KEYS[1], next .. string.rep('.', next * 37 % 400)) > ${LIST_LENGTH_MAX} then redis.call('lpop', KEYS[1]) end`;
@@ -49,8 +53,8 @@ async function runOnce(seed: number): Promise<void> {
 }
 
 /**
- * Boots the node, checks the data of its earlier runs, and writes until the power fails. Resolves to the disk for the
- * next boot.
+ * Boots the node, checks the data of its earlier runs, and writes until the power fails. Resolves to the disk
+ * for the next boot.
  */
 async function liveUntilPowerLoss(
   disk: MemoryFileSystem,

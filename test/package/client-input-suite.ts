@@ -1,4 +1,7 @@
-/** What programs without types pass to the client library. `client-input.test.ts` runs this on Node and on Bun. */
+/**
+ * What programs without types pass to the client library. `client-input.test.ts` runs this on Node and on
+ * Bun.
+ */
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { createPrivateKey } from "node:crypto";
 import { after, test } from "node:test";

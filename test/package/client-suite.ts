@@ -1,6 +1,6 @@
 /**
- * The tests of the client library as programs use it: the built package, and a real cluster at the addresses in ADDRESSES. They run on Node
- * and on Bun (`client.slow.test.ts`), so they use only what both have.
+ * The tests of the client library as programs use it: the built package, and a real cluster at the addresses
+ * in ADDRESSES. They run on Node and on Bun (`client.slow.test.ts`), so they use only what both have.
  */
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { createServer } from "node:net";

@@ -1,4 +1,7 @@
-/** The package as users install it, in empty folders outside of the repository: from the tarball, and from a git URL. */
+/**
+ * The package as users install it, in empty folders outside of the repository: from the tarball, and from a
+ * git URL.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {

@@ -1,4 +1,6 @@
-/** The compiler compares the answers of a cluster with the shapes in `docs/internals/formats/json-output.md`. */
+/**
+ * The compiler compares the answers of a cluster with the shapes in `docs/internals/formats/json-output.md`.
+ */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,7 +1,8 @@
 /**
- * `bun run sim:mutants` plants known bugs, one at a time, in a copy of the source tree, and runs the scenario or the test that aims at each
- * (`mutants/detectors.ts`). It prints a line of JSON per bug, `{"mutant","caught","by","seeds","seed","problem"}`, and the totals on the
- * standard error. This shows that the checks work.
+ * `bun run sim:mutants` plants known bugs, one at a time, in a copy of the source tree, and runs the scenario
+ * or the test that aims at each (`mutants/detectors.ts`). It prints a line of JSON per bug,
+ * `{"mutant","caught","by","seeds","seed","problem"}`, and the totals on the standard error. This shows that
+ * the checks work.
  *
  * The exit code is 1 if a bug was not caught.
  */

@@ -1,8 +1,9 @@
 /**
  * `bun run sim` runs the simulator once, or many times on all cores. The last line is JSON:
- * `{"seed","ok","trace","events","simulated_s","faults"}` for one run, `{"runs","failed","seeds_failed","simulated_h"}`
- * for many. Both end with the fields of `SplitCounts`, and the counts of watches, restores and waits for the disk if there were any.
- * A run that fails prints the problem, and the command that shows the run event by event.
+ * `{"seed","ok","trace","events","simulated_s","faults"}` for one run,
+ * `{"runs","failed","seeds_failed","simulated_h"}` for many. Both end with the fields of `SplitCounts`, and
+ * the counts of watches, restores and waits for the disk if there were any. A run that fails prints the
+ * problem, and the command that shows the run event by event.
  */
 import { CommanderError } from "commander";
 import { EXIT_USAGE, parseSimArguments, type SimArguments } from "./runs/arguments.ts";

@@ -1,16 +1,17 @@
 /**
- * Runs a whole cluster in one process on a virtual clock. The nodes run the real code, on simulated disks that lose
- * unsynced data, over a network that loses, delays and cuts, in processes that pause and crash at any disk operation.
- * Clients write and read all the time. Tiny memtables, tables and log segments make flushes, compactions and reused
- * segments part of every run, and short logs make snapshots part of most.
+ * Runs a whole cluster in one process on a virtual clock. The nodes run the real code, on simulated disks
+ * that lose unsynced data, over a network that loses, delays and cuts, in processes that pause and crash at
+ * any disk operation. Clients write and read all the time. Tiny memtables, tables and log segments make
+ * flushes, compactions and reused segments part of every run, and short logs make snapshots part of most.
  *
- * First come the faults. Then all of them end, but a minority of the nodes stays down or keeps its damaged disks. Every
- * shard must serve again within ten election timeouts, through every other node. At the end all replicas must be equal,
- * every request must have one answer, the checks on the way must have found no problem (`checks/state-checks.ts`),
- * the history of single keys must be linearizable, and the history of transactions strictly serializable.
+ * First come the faults. Then all of them end, but a minority of the nodes stays down or keeps its damaged
+ * disks. Every shard must serve again within ten election timeouts, through every other node. At the end all
+ * replicas must be equal, every request must have one answer, the checks on the way must have found no
+ * problem (`checks/state-checks.ts`), the history of single keys must be linearizable, and the history of
+ * transactions strictly serializable.
  *
- * The options decide everything: the same options give the same run, to the byte. Each part has its own random stream,
- * so a run without some fault or client starts like the run with it.
+ * The options decide everything: the same options give the same run, to the byte. Each part has its own
+ * random stream, so a run without some fault or client starts like the run with it.
  */
 
 import { THIS_PROGRAM } from "../../protocol/features.ts";
@@ -75,19 +76,28 @@ import { visitMessages, visitReports } from "./world/message-frames.ts";
 import { MemoryNetwork, type Observer } from "./world/network.ts";
 import { synchronousWasm } from "./world/synchronous-wasm.ts";
 
-/** Longest time until all requests are answered, and until all replicas are equal, after the faults have ended. */
+/**
+ * Longest time until all requests are answered, and until all replicas are equal, after the faults have
+ * ended.
+ */
 const ANSWERS_MS = 40_000;
 const EQUAL_MS = 10_000;
-/** Longest time until a blocked client gets a new element. It is far below the interval at which waiters renew their place. */
+/**
+ * Longest time until a blocked client gets a new element. It is far below the interval at which waiters renew
+ * their place.
+ */
 const WAKE_MS = 8000;
 /** Longest time until every shard is on the right nodes, which takes several moves in sequence. */
 const FOLLOW_MS = 60_000;
 /**
- * The same for one move without client writes. It is shorter than the interval at which a leader writes the time to its
- * log.
+ * The same for one move without client writes. It is shorter than the interval at which a leader writes the
+ * time to its log.
  */
 const QUIET_MS = 40_000;
-/** Longest time until watchers have caught up. A request on a connection that broke silently must time out first. */
+/**
+ * Longest time until watchers have caught up. A request on a connection that broke silently must time out
+ * first.
+ */
 const WATCH_MS = 10_000;
 /** Longest time until a backup is current, and for all restores. */
 const BACKUP_MS = 60_000;
@@ -99,7 +109,7 @@ const SCAN_LIMIT = 1000;
 const TRANSACTION_CLIENTS_MAX = 3;
 /** In the scenario `transactions`, the clients that flush use these keyspaces, which span all groups. */
 const OWN_KEYSPACES = { transactions: "lists", collections: "collections" };
-/** Most clients of leaderless keyspaces. */
+/** The maximum number of clients of leaderless keyspaces. */
 const LEADERLESS_CLIENTS_MAX = 3;
 /** The same where they are what a run is about. */
 const HINTS_CLIENTS_MAX = 12;
@@ -121,7 +131,9 @@ export interface RunResult {
   readonly operations: number;
   readonly snapshots: number;
   readonly splits?: SplitCounts;
-  /** What the coordinator, watchers and backups have done, and how often nodes have waited for their disks. */
+  /**
+   * What the coordinator, watchers and backups have done, and how often nodes have waited for their disks.
+   */
   readonly counts?: Readonly<Record<string, number>>;
   /** The number of planned faults, with those that `only` left out. */
   readonly planned: number;
@@ -623,7 +635,9 @@ class Simulation {
     if (this.#backups !== undefined) await this.#restore(this.#backups);
   }
 
-  /** Whether the run has few clients and few steps after the faults, so that thousands of them are affordable. */
+  /**
+   * Whether the run has few clients and few steps after the faults, so that thousands of them are affordable.
+   */
   get #isShort(): boolean {
     return ["splits", "transactions"].includes(this.#profile.scenario);
   }
@@ -720,7 +734,9 @@ class Simulation {
     return writes;
   }
 
-  /** A node must recover whichever mix of parents, children and removed replicas the run has left on its disk. */
+  /**
+   * A node must recover whichever mix of parents, children and removed replicas the run has left on its disk.
+   */
   async #restartOne(): Promise<void> {
     const { healthy } = this;
     const machine = healthy[streamOf(this.#options.seed, "last restart").below(healthy.length)]!;
@@ -764,8 +780,8 @@ class Simulation {
   }
 
   /**
-   * Ends the faults except for a minority of the nodes, and waits until the cluster serves. Returns false if it was
-   * never founded.
+   * Ends the faults except for a minority of the nodes, and waits until the cluster serves. Returns false if
+   * it was never founded.
    */
   async #checkLiveness(): Promise<boolean> {
     this.#off = this.#profile.scenario === "hints" ? [] : this.#chooseOff();
@@ -807,8 +823,8 @@ class Simulation {
   }
 
   /**
-   * Whether the cluster can't be founded any more: a founder lost its disk after only some founders had met it. An
-   * operator then has to start again, which is safe as long as nothing was acknowledged.
+   * Whether the cluster can't be founded any more: a founder lost its disk after only some founders had met
+   * it. An operator then has to start again, which is safe as long as nothing was acknowledged.
    */
   get #isUnfounded(): boolean {
     const hasBegun = (machine: SimulatedMachine) => (machine.describe(undefined, 0)?.term ?? 0) > 0;
@@ -824,8 +840,8 @@ class Simulation {
   }
 
   /**
-   * Whether every voter set has a majority without `off`. During a move a set may be smaller than the number of
-   * replicas.
+   * Whether every voter set has a majority without `off`. During a move a set may be smaller than the number
+   * of replicas.
    */
   #canDoWithout(off: readonly SimulatedMachine[]): boolean {
     const isOff = (id: string) => off.some(({ name }) => name === id);
@@ -872,14 +888,17 @@ class Simulation {
     );
   }
 
-  /** The tiny tables of a cold run each take a sync, so the compactions after several snapshots can stop a majority for many seconds. */
+  /**
+   * The tiny tables of a cold run each take a sync, so the compactions after several snapshots can stop a
+   * majority for many seconds.
+   */
   readonly #hasWriteStop = (): boolean =>
     this.#profile.cold !== undefined &&
     this.healthy.some(({ components }) => components?.engine.pressure === "stop");
 
   /**
-   * Advances the clock until `condition` holds. Some turns run several events. While `isDelayed` holds, the limit starts again, for
-   * `ANSWERS_MS` at most.
+   * Advances the clock until `condition` holds. Some turns run several events. While `isDelayed` holds, the
+   * limit starts again, for `ANSWERS_MS` at most.
    */
   async #until(
     condition: () => boolean,
@@ -1057,7 +1076,10 @@ class Simulation {
     await this.#until(() => areEqual, EQUAL_MS, "all replicas are equal");
   }
 
-  /** All replicas of leaderless keyspaces must become equal without reads. Then their clients' histories are checked. */
+  /**
+   * All replicas of leaderless keyspaces must become equal without reads. Then their clients' histories are
+   * checked.
+   */
   async #compareLeaderless(clients: LeaderlessClients): Promise<void> {
     const members = this.healthy;
     const offsets = members.map(({ wallOffsetMs }) => wallOffsetMs);
@@ -1137,8 +1159,8 @@ function digestOf(entries: readonly KeyValue[]): string {
 }
 
 /**
- * The random stream of one part of the run. The names of the parts are part of the seed: a new name changes the runs of
- * all seeds.
+ * The random stream of one part of the run. The names of the parts are part of the seed: a new name changes
+ * the runs of all seeds.
  */
 function streamOf(seed: number, part: string): Random {
   return seededRandom(Bun.hash.xxHash32(`${seed} ${part}`));

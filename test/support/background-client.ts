@@ -7,7 +7,10 @@ import { loopCpuMs } from "./watched-command.ts";
 
 /** The pause between two requests, so that the client is no load. */
 const PAUSE_MS = 2;
-/** The most CPU time that the event loop of the watched node may use while the client waits for a write and a read. */
+/**
+ * The maximum CPU time that the event loop of the watched node may use while the client waits for a
+ * write and a read.
+ */
 const STALL_MS_MAX = 1500;
 
 /** A well-behaved client that runs in the background and notices disturbances. */
@@ -26,7 +29,10 @@ export class BackgroundClient {
     this.#loop = this.#run();
   }
 
-  /** Checks that the client is still served, that no request has failed, and that the watched node has not stalled. */
+  /**
+   * Checks that the client is still served, that no request has failed, and that the watched node has not
+   * stalled.
+   */
   async expectUndisturbed(): Promise<void> {
     const goal = this.#rounds + 20;
     await Promise.race([

@@ -32,7 +32,10 @@ export function backupJob(): BackupJob {
   };
 }
 
-/** A directory whose writes a test can delay or fail. `beforeWrite` gets the file's name and the number of earlier writes to it. */
+/**
+ * A directory whose writes a test can delay or fail. `beforeWrite` gets the file's name and the number of
+ * earlier writes to it.
+ */
 export class TestStore extends DirectoryStore implements Disposable {
   readonly #hooks: { beforeWrite?: (name: string, writes: number) => Promise<void> | void };
 

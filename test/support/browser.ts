@@ -10,8 +10,9 @@ const WAIT_MS_MAX = 20_000;
 type Visit = (url: string, body: (page: Page) => Promise<void>, width?: number) => Promise<void>;
 
 /**
- * Starts one browser for the calling file, and returns a function that opens a page in a new profile. The visit fails
- * after an uncaught exception, a violation of the content security policy, or a request to another host.
+ * Starts one browser for the calling file, and returns a function that opens a page in a new profile. The
+ * visit fails after an uncaught exception, a violation of the content security policy, or a request to
+ * another host.
  */
 export function sharedBrowser(): Visit {
   let browser: Browser | undefined;

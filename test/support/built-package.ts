@@ -2,7 +2,10 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
 
-/** The files of the first build in this process, by their path in `dist`. A build takes about a second of CPU time. */
+/**
+ * The files of the first build in this process, by their path in `dist`. A build takes about a second of CPU
+ * time.
+ */
 let built: ReadonlyMap<string, Uint8Array> | undefined;
 
 /** Puts the package as today's code builds it, without declarations, into the directory of a project. */

@@ -1,6 +1,6 @@
 /**
- * Clusters of real processes for tests. `withCluster` starts one and runs a test's body with it. It removes all
- * processes and directories, whether the body succeeds, throws, or ends with this process.
+ * Clusters of real processes for tests. `withCluster` starts one and runs a test's body with it. It removes
+ * all processes and directories, whether the body succeeds, throws, or ends with this process.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,8 +24,9 @@ export interface ClusterSpec {
   /** Default: one group per shard, or `auto` with the default shards. */
   readonly groups?: number | "auto";
   /**
-   * `direct` (default): nodes and clients connect to a node's own port. `links`: each pair of nodes has a proxy per
-   * direction, so that pairs can be partitioned. `front`: each node has one proxy for all its clients and peers.
+   * `direct` (default): nodes and clients connect to a node's own port. `links`: each pair of nodes has a
+   * proxy per direction, so that pairs can be partitioned. `front`: each node has one proxy for all its
+   * clients and peers.
    */
   readonly proxies?: "direct" | "links" | "front";
   /** Whether every node has an HTTP port. */
@@ -47,7 +48,10 @@ const PRINTED_LINES_MAX = 150;
 /** Two test runs may choose the same port at the same time. */
 const PORT_ATTEMPTS = 5;
 
-/** Runs `body` with a cluster that serves. If the body fails, the last lines of every node's output are printed. */
+/**
+ * Runs `body` with a cluster that serves. If the body fails, the last lines of every node's output are
+ * printed.
+ */
 export async function withCluster(
   spec: ClusterSpec,
   body: (cluster: TestCluster) => Promise<void>,
@@ -154,14 +158,16 @@ export class TestCluster {
     return new TestCluster(directory, nodes, proxies);
   }
 
-  /** The addresses for clients, by default of all nodes. A node with a front proxy has the proxy's address. */
+  /**
+   * The addresses for clients, by default of all nodes. A node with a front proxy has the proxy's address.
+   */
   addresses(nodes: readonly NodeProcess[] = this.nodes): string[] {
     return nodes.map(({ id, port }) => `${this.#proxies.has(id) ? FRONT_HOST : "127.0.0.1"}:${port}`);
   }
 
   /**
-   * Prepares another node, which joins when it is started. Only for clusters without proxies. `more` are additional
-   * flags.
+   * Prepares another node, which joins when it is started. Only for clusters without proxies. `more` are
+   * additional flags.
    */
   joiner(id: string, ...more: readonly string[]): NodeProcess {
     const [port] = freePorts(1) as [number];
@@ -247,8 +253,8 @@ export class TestCluster {
   }
 
   /**
-   * Partitions a node from all others, or only from `other`, in both directions. `stall` loses all packets, `cut` breaks
-   * connections.
+   * Partitions a node from all others, or only from `other`, in both directions. `stall` loses all packets,
+   * `cut` breaks connections.
    */
   isolate(node: NodeProcess, how: "stall" | "cut", other?: NodeProcess): void {
     for (const proxy of this.#linksOf(node, other)) proxy[how]();
@@ -306,7 +312,7 @@ export class TestCluster {
 }
 
 /**
- * A second address of this machine. A proxy there can have the same port as the node behind it, which `--peers`
- * requires.
+ * A second address of this machine. A proxy there can have the same port as the node behind it, which
+ * `--peers` requires.
  */
 const FRONT_HOST = "127.0.0.2";

@@ -1,4 +1,7 @@
-/** Preloaded into a node. At SIGUSR2, it collects garbage and prints the bytes that are still reachable, including buffers. */
+/**
+ * Preloaded into a node. At SIGUSR2, it collects garbage and prints the bytes that are still reachable,
+ * including buffers.
+ */
 import { heapStats } from "bun:jsc";
 
 process.on("SIGUSR2", () => {

@@ -8,7 +8,8 @@ import { LEVELS } from "../../src/storage/manifest/manifest.ts";
 let lastNumber = 0;
 
 /**
- * Describes a table for tests. `keys` has the form `smallest-largest`, with a final `)` if the largest key is excluded.
+ * Describes a table for tests. `keys` has the form `smallest-largest`, with a final `)` if the largest key is
+ * excluded.
  */
 export function table(level: number, keys: string, bytes = 50, more: Partial<TableMeta> = {}): TableMeta {
   const number = ++lastNumber;

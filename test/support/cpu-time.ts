@@ -1,4 +1,7 @@
-/** The CPU time that this process spends in `work`. Unlike wall time, it does not grow while other processes use the machine. */
+/**
+ * The CPU time that this process spends in `work`. Unlike wall time, it does not grow while other processes
+ * use the machine.
+ */
 export function cpuMsOf(work: () => void): number {
   const before = process.cpuUsage();
   work();
@@ -10,15 +13,18 @@ export function cpuMsOf(work: () => void): number {
 const CALIBRATION_MS = 5;
 
 /**
- * Converts CPU time that was just measured to what that machine would need. On a faster machine, it stays as it is. The speed of a shared
- * host changes during a run, so each call measures it again.
+ * Converts CPU time that was just measured to what that machine would need. On a faster machine, it stays as
+ * it is. The speed of a shared host changes during a run, so each call measures it again.
  */
 export function referenceMs(cpuMs: number): number {
   const fastestMs = Math.min(...Array.from({ length: 3 }, () => cpuMsOf(calibrate)));
   return cpuMs / Math.max(1, fastestMs / CALIBRATION_MS);
 }
 
-/** Allocates, decodes and looks up keys, as a node does. It uses none of Flotilla's code, whose slowness must not excuse itself. */
+/**
+ * Allocates, decodes and looks up keys, as a node does. It uses none of Flotilla's code, whose slowness must
+ * not excuse itself.
+ */
 function calibrate(): void {
   const counts = new Map<string, number>();
   for (let n = 0; n < 10_000; n++) {

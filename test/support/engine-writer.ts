@@ -1,7 +1,7 @@
 /**
- * A process that writes to an embedded store until it is killed. It has several writers with their own keys. Each batch
- * contains its writer's name and number. Acknowledged batches are printed at once, one per line. The process stops when
- * its standard input ends, so it never outlives a test.
+ * A process that writes to an embedded store until it is killed. It has several writers with their own keys.
+ * Each batch contains its writer's name and number. Acknowledged batches are printed at once, one per line.
+ * The process stops when its standard input ends, so it never outlives a test.
  */
 import { writeSync } from "node:fs";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";

@@ -2,8 +2,8 @@
 const LOOK_EVERY_MS = 10;
 
 /**
- * Waits until `condition` returns something other than `undefined` or `false`, and resolves to it. An error of
- * `condition` counts as "not yet". After `timeoutMs`, rejects with `what` and the last error.
+ * Waits until `condition` returns something other than `undefined` or `false`, and resolves to it. An error
+ * of `condition` counts as "not yet". After `timeoutMs`, rejects with `what` and the last error.
  */
 export async function eventually<T>(
   what: string,

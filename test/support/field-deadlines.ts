@@ -2,7 +2,10 @@
 import { DEADLINE_MS, run } from "./server/redis-peers.ts";
 import type { RespClient } from "./server/resp-client.ts";
 
-/** The number of fields and the bytes of each value. The importer writes `large` in chunks, and the exporter reads it in pages. */
+/**
+ * The number of fields and the bytes of each value. The importer writes `large` in chunks, and the exporter
+ * reads it in pages.
+ */
 const SIZES = { packed: [4, 3], table: [600, 80], large: [6000, 800] } as const;
 
 export const HASHES = Object.keys(SIZES) as (keyof typeof SIZES)[];
@@ -24,7 +27,10 @@ export async function writeHashes(client: RespClient): Promise<void> {
   await run(client, [["PEXPIREAT", "table", `${DEADLINE_MS + 500}`]]);
 }
 
-/** The fields, values and deadlines of the hashes. Long replies are digested, so that a failure stays readable. */
+/**
+ * The fields, values and deadlines of the hashes. Long replies are digested, so that a failure stays
+ * readable.
+ */
 export async function stateOfHashes(client: RespClient): Promise<Record<string, string[]>> {
   const state: Record<string, string[]> = {};
   for (const key of HASHES) {

@@ -1,4 +1,6 @@
-/** For tests of `import --follow`: the command, random writes for its source, and the comparison of the copy. */
+/**
+ * For tests of `import --follow`: the command, random writes for its source, and the comparison of the copy.
+ */
 import { expect } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -55,7 +57,10 @@ const lifetime = one("1", "5", "30", "200");
 const database = one("0", "1", "7");
 const anyKey = either(brief, one("hash:0", "list:1", "zset:2", "ka"));
 
-/** Deadlines that pass during a test, or are extended just before, and commands that a source propagates in another form. */
+/**
+ * Deadlines that pass during a test, or are extended just before, and commands that a source propagates in
+ * another form.
+ */
 const TIMED_SHAPES: readonly Shape[] = [
   ["INCR", brief],
   ["INCR", brief],
@@ -106,8 +111,8 @@ export function randomWrites({ version }: PeerProgram): (random: Random) => Word
     // A blocking command would stall the test, and frequent flushes would hide the faults before them.
     const isKept = (words: Command): boolean =>
       !words.some((text) => /^(B[LRZ][A-Z]+|BLOCK|FLUSH(DB|ALL)|SWAPDB|QUIT|RESET|HELLO)$/.test(text));
-    // In Redis 6.2, ZRANGESTORE can crash the server, and a failed HINCRBYFLOAT leaves an empty hash that no replica learns of.
-    // It also keeps the sign of the score -0, unlike later versions and Flotilla.
+    // In Redis 6.2, ZRANGESTORE can crash the server, and a failed HINCRBYFLOAT leaves an empty hash that no
+    // replica learns of. It also keeps the sign of the score -0, unlike later versions and Flotilla.
     const isSafe = (words: Command): boolean =>
       version >= 7 || !words.some((text) => /^(ZRANGESTORE|HINCRBYFLOAT|-0)$/.test(text));
     const select = ["SELECT", ...(random.below(3) > 0 ? ["0"] : database(random))];
@@ -128,8 +133,8 @@ export async function endExpiry({ client }: Peer): Promise<void> {
 }
 
 /**
- * Loads an export of the cluster into Redis, and compares it with the primaries of the source. `lateMs`: by how much a deadline may be later,
- * because Redis 6.2 propagates lifetimes.
+ * Loads an export of the cluster into Redis, and compares it with the primaries of the source. `lateMs`: by
+ * how much a deadline may be later, because Redis 6.2 propagates lifetimes.
  */
 export async function expectCopyOf(
   program: PeerProgram,
@@ -174,7 +179,10 @@ export async function expectCopyOf(
   }
 }
 
-/** What `DEBUG DIGEST` leaves out. Redis does not replicate all changes of delivery counts and idle consumers, so these are left out too. */
+/**
+ * What `DEBUG DIGEST` leaves out. Redis does not replicate all changes of delivery counts and idle consumers,
+ * so these are left out too.
+ */
 interface KeyDetails {
   readonly deadlineMs: number;
   readonly fields: readonly (readonly [field: string, deadlineMs: number])[];

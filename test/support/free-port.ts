@@ -1,20 +1,26 @@
 import type { TCPSocketListener } from "bun";
 
-/** A demo adds 10,000 for its HTTP ports, and even those stay below the ports that systems use for outgoing connections. */
+/**
+ * A demo adds 10,000 for its HTTP ports, and even those stay below the ports that systems use for outgoing
+ * connections.
+ */
 const PORT_LOW = 12_000;
 const BLOCK_PORTS = 200;
 const BLOCKS = 50;
 /** The released nodes remember ports of this block, which `test/compatibility/map-ports.ts` redirects. */
 const RELEASED_BLOCK = 17_400;
 
-/** A process owns a block while it listens on the first port. It keeps its previous block too, whose ports a test may still use. */
+/**
+ * A process owns a block while it listens on the first port. It keeps its previous block too, whose ports a
+ * test may still use.
+ */
 const claims: TCPSocketListener[] = [];
 /** Not seeded, so that a new process rarely gets the ports of one that has just ended. */
 let nextPort = PORT_LOW + BLOCK_PORTS * Math.floor(Math.random() * BLOCKS);
 
 /**
- * Returns `count` consecutive ports that are free now, and that no other test process gets. The members of a static cluster must know each other's
- * ports before they start, so they cannot use port 0.
+ * Returns `count` consecutive ports that are free now, and that no other test process gets. The members of a
+ * static cluster must know each other's ports before they start, so they cannot use port 0.
  */
 export function freePorts(count: number): number[] {
   if (count >= BLOCK_PORTS) throw new RangeError(`a block has fewer than ${count} ports`);

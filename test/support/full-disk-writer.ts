@@ -1,6 +1,6 @@
 /**
- * Fills a small file system with an embedded store, makes room again, and checks every write. Prints one line at the
- * end, or fails.
+ * Fills a small file system with an embedded store, makes room again, and checks every write. Prints one line
+ * at the end, or fails.
  */
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";

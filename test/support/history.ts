@@ -1,10 +1,13 @@
-/** The operations of clients with their results, and how to print them. `linearizability.ts` checks such a history. */
+/**
+ * The operations of clients with their results, and how to print them. `linearizability.ts` checks such a
+ * history.
+ */
 
 /** An operation with its result. Values are strings, and `undefined` means "no such key". */
 export type Action =
   /**
-   * `expiry` is the time to live in milliseconds, or `keep` for the key's current deadline. The linearizability checker
-   * ignores it.
+   * `expiry` is the time to live in milliseconds, or `keep` for the key's current deadline. The
+   * linearizability checker ignores it.
    */
   | { readonly kind: "put"; readonly value: string; readonly expiry?: number | "keep" }
   | { readonly kind: "get"; readonly result?: string | undefined }
@@ -21,8 +24,9 @@ export type Action =
     };
 
 /**
- * An operation of a history. `done`: it returned the action's `result`. `unknown`: it may take effect at any time after
- * `invokedAt`, or never. `failed`: it had no effect. Times are milliseconds on one monotonic clock.
+ * An operation of a history. `done`: it returned the action's `result`. `unknown`: it may take effect at any
+ * time after `invokedAt`, or never. `failed`: it had no effect. Times are milliseconds on one monotonic
+ * clock.
  */
 export interface Operation {
   readonly client: number;
@@ -37,8 +41,8 @@ export interface Operation {
 const REPORT_OPERATIONS = 24;
 
 /**
- * Explains why `culprit` violates linearizability: the value that it saw, the values that were possible, and the
- * operations around it.
+ * Explains why `culprit` violates linearizability: the value that it saw, the values that were possible, and
+ * the operations around it.
  */
 export function describeImpossible(
   key: string,

@@ -24,7 +24,10 @@ export interface OpenApi {
   >;
 }
 
-/** An HTTP client that checks the status and media type of every response against the node's OpenAPI description. */
+/**
+ * An HTTP client that checks the status and media type of every response against the node's OpenAPI
+ * description.
+ */
 export class HttpClient {
   readonly origin: string;
   readonly description: OpenApi;

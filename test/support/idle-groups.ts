@@ -1,7 +1,7 @@
 /**
- * `bun test/support/idle-groups.ts N` measures the memory of three idle nodes with N shards (a power of two), all in
- * this one process. It prints the bytes of live objects, with their memory outside of the garbage collector's heap: the
- * lowest value of several collections in a row.
+ * `bun test/support/idle-groups.ts N` measures the memory of three idle nodes with N shards (a power of two),
+ * all in this one process. It prints the bytes of live objects, with their memory outside of the garbage
+ * collector's heap: the lowest value of several collections in a row.
  */
 
 import { heapStats } from "bun:jsc";

@@ -1,20 +1,22 @@
 /**
- * Checks whether a history is linearizable: whether there is an order of its operations that a single map could have
- * executed, with each operation taking effect at some instant between its call and its return.
+ * Checks whether a history is linearizable: whether there is an order of its operations that a single map
+ * could have executed, with each operation taking effect at some instant between its call and its return.
  *
- * The search is that of Wing and Gong ("Testing and verifying concurrent objects", 1993) in the just-in-time form of
- * Lowe ("Testing for linearizability", 2017), with Lowe's memoization. Keys are independent and checked one by one.
- * Time is divided into steps at the returns of operations. A *configuration* is one possible past: the key's value, and
- * which of the operations in flight have taken effect. Before an operation returns, a configuration is extended by
- * operations in flight until the returning one has taken effect with the result that the client saw. If that is
- * impossible, the search backtracks. If no configuration is left, the history is not linearizable.
+ * The search is that of Wing and Gong ("Testing and verifying concurrent objects", 1993) in the just-in-time
+ * form of Lowe ("Testing for linearizability", 2017), with Lowe's memoization. Keys are independent and
+ * checked one by one. Time is divided into steps at the returns of operations. A *configuration* is one
+ * possible past: the key's value, and which of the operations in flight have taken effect. Before an
+ * operation returns, a configuration is extended by operations in flight until the returning one has taken
+ * effect with the result that the client saw. If that is impossible, the search backtracks. If no
+ * configuration is left, the history is not linearizable.
  *
  * Several rules keep the number of configurations small:
  *
  * - A read in flight that matches the value takes effect at once. It changes nothing, so this can never be a
  * disadvantage.
  *
- * - An operation with an unknown outcome stays in flight for ever, and may never happen. So a configuration that used
+ * - An operation with an unknown outcome stays in flight for ever, and may never happen. So a configuration
+ *   that used
  * fewer of them is at least as good as one that used more, and the worse one is dropped (`dominates`).
  *
  * - Unknown operations with the same effect are interchangeable, so they are only counted.
@@ -49,8 +51,8 @@ const CONFIGURATIONS_MAX = 3_000_000;
 const DEPTH_FIRST_PER_STEP = 100;
 
 /**
- * Checks whether `history` is linearizable, starting from an empty map. The order of the array does not matter. Throws
- * `UndecidedError`.
+ * Checks whether `history` is linearizable, starting from an empty map. The order of the array does not
+ * matter. Throws `UndecidedError`.
  */
 export function checkLinearizable(history: readonly Operation[]): Verdict {
   const byKey = new Map<string, Operation[]>();
@@ -75,7 +77,10 @@ export function assertLinearizable(history: readonly Operation[]): void {
   if (!verdict.linearizable) throw new Error(verdict.violation.report);
 }
 
-/** A value as a small number. Equal values have equal numbers, and so have values that no operation can distinguish. */
+/**
+ * A value as a small number. Equal values have equal numbers, and so have values that no operation can
+ * distinguish.
+ */
 type State = number;
 const ABSENT: State = 0;
 const UNOBSERVED: State = 1;
@@ -83,7 +88,8 @@ const UNOBSERVED: State = 1;
 const IMPOSSIBLE = -1;
 
 /**
- * One possible past. `writes` and `reads` have a bit for each operation in flight that has taken effect, by its slot.
+ * One possible past. `writes` and `reads` have a bit for each operation in flight that has taken effect, by
+ * its slot.
  */
 interface Configuration {
   readonly state: State;
@@ -163,10 +169,10 @@ class KeySearch {
   }
 
   /**
-   * The next step and configuration, or `undefined` if none is left. At first this is the furthest step: a correct
-   * history is walked from start to end with few detours, however many unknown operations it has. If that takes too
-   * long, it is the nearest step, and there the configuration with the fewest unknown operations, so that it dominates
-   * the others.
+   * The next step and configuration, or `undefined` if none is left. At first this is the furthest step: a
+   * correct history is walked from start to end with few detours, however many unknown operations it has. If
+   * that takes too long, it is the nearest step, and there the configuration with the fewest unknown
+   * operations, so that it dominates the others.
    */
   #next(): [step: number, configuration: Configuration] | undefined {
     const waiting = this.#waiting;
@@ -231,7 +237,9 @@ class KeySearch {
   }
 }
 
-/** Returns the operations in flight at each return. An operation's slot (a bit) is reused after its return. */
+/**
+ * Returns the operations in flight at each return. An operation's slot (a bit) is reused after its return.
+ */
 function stepsOf(operations: readonly Operation[], values: ValueTable): Step[] {
   const steps: Step[] = [];
   const flights = new Map<Operation, Flight>();
@@ -344,7 +352,9 @@ class ValueTable {
     }
   }
 
-  /** The state after `action`, or IMPOSSIBLE. With `answered`, the action must also have its recorded result. */
+  /**
+   * The state after `action`, or IMPOSSIBLE. With `answered`, the action must also have its recorded result.
+   */
   apply(action: Action, state: State, answered: boolean): State {
     switch (action.kind) {
       case "put":
@@ -396,7 +406,9 @@ interface HistoryEvent {
   readonly returns: boolean;
 }
 
-/** Calls and returns in order of time. At the same instant calls come first, which only allows more orders. */
+/**
+ * Calls and returns in order of time. At the same instant calls come first, which only allows more orders.
+ */
 function eventsOf(operations: readonly Operation[]): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   for (const operation of operations) {

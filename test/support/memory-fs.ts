@@ -1,10 +1,10 @@
 /**
- * An in-memory file system that forgets. After a crash, unsynced data may be lost, block by block and name by name,
- * decided by a seed. The disk can also be full, or fail on demand.
+ * An in-memory file system that forgets. After a crash, unsynced data may be lost, block by block and name by
+ * name, decided by a seed. The disk can also be full, or fail on demand.
  *
- * It differs from a journaling file system in two ways. The rename of a file is two changes of names, and a crash may
- * lose one of them, which is harsher. The rename of a directory is atomic. And a file can be created in a missing
- * directory, which then counts as durable, so tests need no `makeDirectory`.
+ * It differs from a journaling file system in two ways. The rename of a file is two changes of names, and a
+ * crash may lose one of them, which is harsher. The rename of a directory is atomic. And a file can be
+ * created in a missing directory, which then counts as durable, so tests need no `makeDirectory`.
  */
 import { FileError, type FileHandle, type FileLock, type FileSystem } from "../../src/env/env.ts";
 import type { Random } from "../../src/lib/prng.ts";
@@ -44,20 +44,29 @@ interface Directory {
   readonly kind: "directory";
   names: Map<string, Entry>;
   durableNames: Map<string, Entry>;
-  /** Names that a failed sync left behind: the system counts them as durable, but the disk does not have them. */
+  /**
+   * Names that a failed sync left behind: the system counts them as durable, but the disk does not have them.
+   */
   lostNames: Map<string, Entry | undefined>;
 }
 
 type Entry = Inode | Directory;
 
 export class MemoryFileSystem implements FileSystem {
-  /** Called before every operation that changes something. If it throws, the operation fails with that error. */
+  /**
+   * Called before every operation that changes something. If it throws, the operation fails with that error.
+   */
   onOperation: ((operation: FileOperation, path: string) => void) | undefined;
   /** Called in the same way before every operation that changes nothing. */
   onAccess: ((access: FileAccess, path: string) => void) | undefined;
-  /** The most bytes of all files together. A write beyond that is cut short and fails with ENOSPC. */
+  /**
+   * The maximum number of bytes of all files together. A write beyond that is cut short and fails with
+   * ENOSPC.
+   */
   capacityBytes = Number.POSITIVE_INFINITY;
-  /** If given, a write that `onOperation` lets fail first writes a random number of its bytes, but never all. */
+  /**
+   * If given, a write that `onOperation` lets fail first writes a random number of its bytes, but never all.
+   */
   partialWrites: Random | undefined;
   /** How often data were made durable. */
   syncs = 0;
@@ -95,8 +104,8 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /**
-   * The durable content of the files in `directory` with durable names, which survives any power loss. The bytes are
-   * borrowed. A later sync of a file gives it a new array.
+   * The durable content of the files in `directory` with durable names, which survives any power loss. The
+   * bytes are borrowed. A later sync of a file gives it a new array.
    */
   durableFiles(directory: string): Map<string, { readonly bytes: Uint8Array; readonly size: number }> {
     const found = new Map<string, { readonly bytes: Uint8Array; readonly size: number }>();
@@ -407,7 +416,10 @@ function newDirectory(): Directory {
   return { kind: "directory", names: new Map(), durableNames: new Map(), lostNames: new Map() };
 }
 
-/** Handles a failed sync of a directory. As with a file, a second sync would succeed without writing the lost names. */
+/**
+ * Handles a failed sync of a directory. As with a file, a second sync would succeed without writing the lost
+ * names.
+ */
 function loseNames({ names, durableNames, lostNames }: Directory): void {
   for (const name of new Set([...names.keys(), ...durableNames.keys()])) {
     if (names.get(name) !== durableNames.get(name)) lostNames.set(name, names.get(name));

@@ -1,4 +1,7 @@
-/** An S3 service in memory, on loopback, whose answers a test can fail, stall or lose. It does not check signatures. */
+/**
+ * An S3 service in memory, on loopback, whose answers a test can fail, stall or lose. It does not check
+ * signatures.
+ */
 import { BUCKET } from "./s3-server.ts";
 
 export interface MockRequest {
@@ -8,7 +11,9 @@ export interface MockRequest {
   readonly headers: Headers;
 }
 
-/** `serve` executes the request. The result replaces the response; `undefined`: serve the request normally. */
+/**
+ * `serve` executes the request. The result replaces the response; `undefined`: serve the request normally.
+ */
 export type Fault = (
   request: MockRequest,
   serve: () => Response,

@@ -4,7 +4,9 @@ import { assert } from "../../src/lib/assert.ts";
 import { within } from "./eventually.ts";
 import { commandOf, sourceOf } from "./programs.ts";
 
-/** Longest time until a node serves, and until it is gone after SIGTERM. Both leave room for a busy machine. */
+/**
+ * Longest time until a node serves, and until it is gone after SIGTERM. Both leave room for a busy machine.
+ */
 const START_MS_MAX = 20_000;
 const STOP_MS_MAX = 20_000;
 /** How many lines of a node's output are kept. */
@@ -34,8 +36,8 @@ export class NodeProcess {
   #paused = false;
 
   /**
-   * `args` are the node's flags without `--id` and `--port`. `wrapper` is a command that replaces itself with the
-   * node's.
+   * `args` are the node's flags without `--id` and `--port`. `wrapper` is a command that replaces itself with
+   * the node's.
    */
   constructor(id: string, port: number, args: readonly string[], wrapper: readonly string[] = []) {
     this.id = id;
@@ -84,7 +86,10 @@ export class NodeProcess {
     return this.#output;
   }
 
-  /** Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`: another entry point. */
+  /**
+   * Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`:
+   * another entry point.
+   */
   async start(main?: string): Promise<void> {
     assert(!this.isRunning, `${this.id} is not running yet`);
     this.#startedAtMs = performance.now();
@@ -174,7 +179,8 @@ export class NodeProcess {
 
 /** The processor time that process `pid` has used, in seconds. Linux only. */
 export function cpuSecondsOf(pid: number): number {
-  // After the name, which may contain blanks, follow the state and ten numbers, then the user and system time.
+  // After the name, which may contain blanks, follow the state and ten numbers, then the user and system
+  // time.
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }

@@ -1,4 +1,7 @@
-/** What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/run` installs the programs. */
+/**
+ * What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/run` installs
+ * the programs.
+ */
 import { RELEASES } from "../compatibility/earlier-release.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CHROMIUM } from "./browser.ts";

@@ -1,4 +1,7 @@
-/** The programs that tests start most often. `scripts/run-tests.ts` compiles them, because loading their source takes four times as long. */
+/**
+ * The programs that tests start most often. `scripts/run-tests.ts` compiles them, because loading their
+ * source takes four times as long.
+ */
 import { join } from "node:path";
 
 export const PROGRAMS = ["node", "cli"] as const;

@@ -15,8 +15,8 @@ const ANSWER_MS_MAX = 10_000;
 const LINE_FEED = 0x0a;
 
 /**
- * A socket to one node that sends and receives raw bytes, without retries and redirects. For invalid input, and for
- * asking one specific node.
+ * A socket to one node that sends and receives raw bytes, without retries and redirects. For invalid input,
+ * and for asking one specific node.
  */
 export class RawConnection {
   #socket: Socket | undefined;

@@ -1,4 +1,6 @@
-/** The bytes of `text` in every combination of encoding, byte order mark and line ending that editors produce. */
+/**
+ * The bytes of `text` in every combination of encoding, byte order mark and line ending that editors produce.
+ */
 export function savedForms(text: string): Buffer[] {
   return ["\n", "\r\n", "\r"]
     .map((ending) => text.replaceAll("\n", ending))

@@ -5,8 +5,8 @@ import { type ClusterSpec, type TestCluster, withCluster } from "./cluster.ts";
 const HOOK_MS_MAX = 40_000;
 
 /**
- * Starts one cluster for all tests of the calling file, and returns a function that gives it to running tests. The
- * tests must leave the cluster as they found it. A cluster per test would cost seconds.
+ * Starts one cluster for all tests of the calling file, and returns a function that gives it to running
+ * tests. The tests must leave the cluster as they found it. A cluster per test would cost seconds.
  */
 export function sharedCluster(spec: ClusterSpec): () => TestCluster {
   const over = Promise.withResolvers<void>();

@@ -22,9 +22,9 @@ export function commandsOf(block: string): ShownCommand[] {
 }
 
 /**
- * Whether a command has printed what the page shows. `...` stands for any lines if it is alone on its line, and otherwise for a part of
- * one line. The widths of gaps never count. If the output `varies`, each word with a digit stands for any such word, and further lines
- * may come between and after those shown.
+ * Whether a command has printed what the page shows. `...` stands for any lines if it is alone on its line,
+ * and otherwise for a part of one line. The widths of gaps never count. If the output `varies`, each word
+ * with a digit stands for any such word, and further lines may come between and after those shown.
  */
 export function isShown(actual: string, shown: string, varies: boolean): boolean {
   const linesOf = (text: string): string[] =>

@@ -1,6 +1,6 @@
 /**
- * Runs processes on a small in-memory file system of their own, with short writes and ENOSPC from the kernel. Linux
- * only, and only if users may mount file systems in their own namespace.
+ * Runs processes on a small in-memory file system of their own, with short writes and ENOSPC from the kernel.
+ * Linux only, and only if users may mount file systems in their own namespace.
  */
 import { closeSync, mkdtempSync, openSync, rmdirSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,8 +10,8 @@ import type { FileError } from "../../src/env/env.ts";
 const CHUNK_BYTES = 64 * 1024;
 
 /**
- * The words to put before a command so that it sees `directory` as an empty file system of `bytes`. They replace
- * themselves with the command.
+ * The words to put before a command so that it sees `directory` as an empty file system of `bytes`. They
+ * replace themselves with the command.
  */
 export function onSmallDisk(directory: string, bytes: number): string[] {
   const script = `mkdir -p "$0" && mount -t tmpfs -o size=${bytes} none "$0" && exec "$@"`;

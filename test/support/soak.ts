@@ -1,10 +1,10 @@
 /**
- * Does random work on a store in real files, with the background thread, and compares it with a model. It can run for
- * any time, since the model needs only a few bytes per key and none per operation.
+ * Does random work on a store in real files, with the background thread, and compares it with a model. It can
+ * run for any time, since the model needs only a few bytes per key and none per operation.
  *
- * The model has two numbers for each key: the last written version, which determines the value, and the expiry time. So
- * a snapshot of the model is a copy of two arrays. Many concurrent writes form a window. During a window and its
- * compactions, older snapshots and iterators are read and compared.
+ * The model has two numbers for each key: the last written version, which determines the value, and the
+ * expiry time. So a snapshot of the model is a copy of two arrays. Many concurrent writes form a window.
+ * During a window and its compactions, older snapshots and iterators are read and compared.
  */
 import { bunBackground } from "../../src/env/bun-background.ts";
 import { bunFileSystem } from "../../src/env/bun-fs.ts";
@@ -124,7 +124,9 @@ export class Soak {
     await this.#background.close();
   }
 
-  /** One window of writes, with reads of open snapshots during it and reads of the current content after it. */
+  /**
+   * One window of writes, with reads of open snapshots during it and reads of the current content after it.
+   */
   async round(): Promise<void> {
     const random = this.#random;
     const writes: Promise<void>[] = [];

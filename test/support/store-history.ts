@@ -1,9 +1,10 @@
 /**
  * Records what a random run did to a store, and so what the store may contain afterwards.
  *
- * All batches are ordered by their sequence numbers. A crash may lose unlogged batches that no durable seal covers, and
- * the last logged ones, but nothing else. Every logged batch writes its number, and so does every seal. So a recovered
- * store says itself which of the allowed states it has, and its content must match that state.
+ * All batches are ordered by their sequence numbers. A crash may lose unlogged batches that no durable seal
+ * covers, and the last logged ones, but nothing else. Every logged batch writes its number, and so does every
+ * seal. So a recovered store says itself which of the allowed states it has, and its content must match that
+ * state.
  */
 import { expect } from "bun:test";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
@@ -95,7 +96,9 @@ export class StoreHistory implements SealListener {
     return this.#engine !== undefined;
   }
 
-  /** The number of batches that were acknowledged as durable, with those of earlier histories of the store. */
+  /**
+   * The number of batches that were acknowledged as durable, with those of earlier histories of the store.
+   */
   get durableLogged(): number {
     return this.#durableLogged;
   }
@@ -124,8 +127,8 @@ export class StoreHistory implements SealListener {
   }
 
   /**
-   * Writes a batch through the engine's queue. With `wal` it is logged. Rejects like the engine. A batch that was
-   * rejected because of a full disk must not be in the store. After other errors its outcome is unknown.
+   * Writes a batch through the engine's queue. With `wal` it is logged. Rejects like the engine. A batch that
+   * was rejected because of a full disk must not be in the store. After other errors its outcome is unknown.
    */
   async write(changes: readonly Change[], options: WriteOptions = {}): Promise<void> {
     const number = options.wal === false ? undefined : ++this.#lastLogged;
@@ -170,8 +173,8 @@ export class StoreHistory implements SealListener {
   }
 
   /**
-   * Makes a checkpoint. The directory then has a store with all earlier writes, whatever happens to this one. See
-   * `checkCheckpoint`.
+   * Makes a checkpoint. The directory then has a store with all earlier writes, whatever happens to this one.
+   * See `checkCheckpoint`.
    */
   async checkpoint(directory: string): Promise<void> {
     const checkpoint = { directory, sequence: this.#sequence(), isDurable: false };
@@ -186,7 +189,8 @@ export class StoreHistory implements SealListener {
   }
 
   /**
-   * Checks that `engine`, opened in a checkpoint's directory, has the durable content of some moment after the request.
+   * Checks that `engine`, opened in a checkpoint's directory, has the durable content of some moment after
+   * the request.
    */
   checkCheckpoint(engine: DurableEngine, { sequence }: Checkpoint): void {
     const seal = markOf(engine, SEALED);
@@ -206,7 +210,10 @@ export class StoreHistory implements SealListener {
     return this.stateAt(this.#sequence());
   }
 
-  /** Checks that `engine`, opened after this history was interrupted, has an allowed content, and returns that. */
+  /**
+   * Checks that `engine`, opened after this history was interrupted, has an allowed content, and returns
+   * that.
+   */
   checkRecovered(engine: DurableEngine): StoreState {
     const logged = markOf(engine, LOGGED);
     expect(logged).toBeGreaterThanOrEqual(this.#durableLogged);
@@ -290,8 +297,8 @@ function applyChange(state: StoreState, change: Change): void {
 }
 
 /**
- * Checks that scans in both directions and gets return `state`, either the current one or that of `snapshot`, at the
- * time `now`. The comparison is written by hand, since this is called very often.
+ * Checks that scans in both directions and gets return `state`, either the current one or that of `snapshot`,
+ * at the time `now`. The comparison is written by hand, since this is called very often.
  */
 export function checkState(engine: DurableEngine, state: StoreState, now: number, snapshot?: Snapshot): void {
   const keys: string[] = [];

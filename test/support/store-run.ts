@@ -1,7 +1,7 @@
 /**
  * Random runs on a store with tiny limits, so that everything happens often: all kinds of batches, alone and
- * concurrent, flushes, compactions, and reads of snapshots meanwhile. Time and threads are virtual, so one seed gives
- * the same run, operation by operation, as long as the disk behaves the same.
+ * concurrent, flushes, compactions, and reads of snapshots meanwhile. Time and threads are virtual, so one
+ * seed gives the same run, operation by operation, as long as the disk behaves the same.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -55,7 +55,9 @@ export function openStore(
 /** After this many steps of the clock the run must be stuck. */
 const STEPS_MAX = 50_000;
 
-/** Advances the virtual time until `promise` is settled, and resolves like it. Rejects if that never happens. */
+/**
+ * Advances the virtual time until `promise` is settled, and resolves like it. Rejects if that never happens.
+ */
 export async function settle<Result>(clock: VirtualClock, promise: Promise<Result>): Promise<Result> {
   let isSettled = false;
   const watched = promise.finally(() => {
@@ -106,8 +108,8 @@ export interface RunOptions {
 }
 
 /**
- * Opens the store, does random work on it and closes it. Rejects with an error that `onError` throws, or that opening
- * or closing causes.
+ * Opens the store, does random work on it and closes it. Rejects with an error that `onError` throws, or that
+ * opening or closing causes.
  */
 export async function runStore(options: RunOptions): Promise<void> {
   const clock = options.clock ?? new VirtualClock();
@@ -180,7 +182,8 @@ class StoreRun {
 
   async #step(): Promise<void> {
     const random = this.#random;
-    // Time advances by itself only when nothing else happens. A little more time lets flushes run beside writes.
+    // Time advances by itself only when nothing else happens. A little more time lets flushes run beside
+    // writes.
     if (random.below(2) === 0) this.#clock.advance(1);
     switch (random.below(16)) {
       case 0:

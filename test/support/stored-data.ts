@@ -9,7 +9,10 @@ const READERS = {
   stream: (key: Uint8Array) => ["XINFO", "STREAM", key, "FULL", "COUNT", 0],
 };
 
-/** The keys of a keyspace in a form that `toEqual` compares. It uses none of the ways in which an export reads collections. */
+/**
+ * The keys of a keyspace in a form that `toEqual` compares. It uses none of the ways in which an export reads
+ * collections.
+ */
 export async function storedData(client: Client): Promise<Map<string, unknown>> {
   const entries = await Array.fromAsync(client.scan({ withTypes: true }));
   const described = entries.map(async ({ key, type, value }) => {

@@ -1,14 +1,14 @@
 /**
- * A TCP proxy for one link that can fail like a network. `cut`: connections break and new ones are refused, as after a
- * crash or a reset. `stall`: connections stay open but nothing arrives, as after a lost route, until `heal` delivers
- * it.
+ * A TCP proxy for one link that can fail like a network. `cut`: connections break and new ones are refused,
+ * as after a crash or a reset. `stall`: connections stay open but nothing arrives, as after a lost route,
+ * until `heal` delivers it.
  */
 import { createServer, connect as openSocket, type Server, type Socket } from "node:net";
 import { assert } from "../../src/lib/assert.ts";
 
 /**
- * Decides about bytes on their way back to the caller. `greeting` has the first bytes that the caller sent, which
- * identify its role. `cut` drops the bytes and breaks the connection.
+ * Decides about bytes on their way back to the caller. `greeting` has the first bytes that the caller sent,
+ * which identify its role. `cut` drops the bytes and breaks the connection.
  */
 export type ReplyFilter = (bytes: Uint8Array, greeting: Uint8Array) => "pass" | "cut";
 

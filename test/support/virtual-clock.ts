@@ -9,7 +9,10 @@ interface WaitingTimer {
   callback: (() => void) | undefined;
 }
 
-/** A clock that moves only when it is told to. The end of a turn comes when the event loop has nothing else to do. */
+/**
+ * A clock that moves only when it is told to. The end of a turn comes when the event loop has nothing else to
+ * do.
+ */
 export class VirtualClock implements Clock {
   #nowMs = 0;
   readonly #timers = new Heap<WaitingTimer>((a, b) => a.atMs - b.atMs || a.number - b.number);
@@ -52,8 +55,8 @@ export class VirtualClock implements Clock {
   }
 
   /**
-   * Lets everything in flight happen. If nothing is, time moves on to the next timer. `settled` is called before that,
-   * when every turn has ended.
+   * Lets everything in flight happen. If nothing is, time moves on to the next timer. `settled` is called
+   * before that, when every turn has ended.
    */
   async step(settled?: () => void): Promise<void> {
     await new Promise<void>((resolve) => setImmediate(resolve));

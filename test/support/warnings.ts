@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, type Mock, spyOn } from "bun:test";
 
-/** Records process warnings instead of printing them. Returns a function that lists those of the running test. */
+/**
+ * Records process warnings instead of printing them. Returns a function that lists those of the running test.
+ */
 export function recordedWarnings(): () => unknown[] {
   let spy: Mock<typeof process.emitWarning>;
   beforeEach(() => {

@@ -1,25 +1,40 @@
-/** Runs a command on a node process while a second client measures what that costs the other clients. Linux only. */
+/**
+ * Runs a command on a node process while a second client measures what that costs the other clients. Linux
+ * only.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { referenceMs } from "./cpu-time.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { RespClient, type Word } from "./server/resp-client.ts";
 
 export interface CommandCost {
-  /** The first line of the reply. `undefined`: the command was still running or waiting, and its client has left. */
+  /**
+   * The first line of the reply. `undefined`: the command was still running or waiting, and its client has
+   * left.
+   */
   readonly reply: string | undefined;
-  /** The most CPU time that the event loop of a node used between two replies to PING, converted by `referenceMs`. */
+  /**
+   * The maximum CPU time that the event loop of a node used between two replies to PING, converted
+   * by `referenceMs`.
+   */
   readonly stallMs: number;
-  /** The most by which the resident memory of a node has grown meanwhile. */
+  /** The maximum amount by which the resident memory of a node has grown meanwhile. */
   readonly growthBytes: number;
 }
 
-/** An impatient client leaves after this many replies to PING. By then, a command that has not replied has shown that it pauses. */
+/**
+ * An impatient client leaves after this many replies to PING. By then, a command that has not replied has
+ * shown that it pauses.
+ */
 const PINGS_MAX = 150;
 /** A write is applied, and a long reply continues, after the first bytes of the reply. */
 const PINGS_AFTER_REPLY = 3;
 const SHORT_STALL_MS = 70;
 
-/** Sends `words` to the first of `nodes`, `times` times in a pipeline, and watches all nodes. The client reads only the beginning of the reply. */
+/**
+ * Sends `words` to the first of `nodes`, `times` times in a pipeline, and watches all nodes. The client reads
+ * only the beginning of the reply.
+ */
 export async function costOf(
   nodes: readonly NodeProcess[],
   words: readonly Word[],

@@ -6,8 +6,8 @@ import { assertLinearizable, checkLinearizable } from "./linearizability.ts";
 import { startWorkload, type WorkloadClient } from "./workload.ts";
 
 /**
- * A store in this process. It answers in a later turn, applies a request before or after that, and sometimes never
- * answers.
+ * A store in this process. It answers in a later turn, applies a request before or after that, and sometimes
+ * never answers.
  */
 class LocalStore implements WorkloadClient {
   readonly values = new Map<string, string>();

@@ -1,6 +1,6 @@
 /**
- * Concurrent clients that write and read all the time. They record a history for the linearizability checker, and when
- * writes were acknowledged.
+ * Concurrent clients that write and read all the time. They record a history for the linearizability checker,
+ * and when writes were acknowledged.
  */
 import { FlotillaError } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
@@ -84,7 +84,9 @@ export class Workload {
     return Math.max(longest, toMs - last);
   }
 
-  /** Reads every key once with `client`, as part of the history. So the final state must match the history. */
+  /**
+   * Reads every key once with `client`, as part of the history. So the final state must match the history.
+   */
   async readAll(client: WorkloadClient): Promise<void> {
     for (let number = 0; number < this.#spec.keys; number++) {
       await this.#perform(client, READER, `${this.#spec.prefix}${number}`, { kind: "get" });

@@ -1,4 +1,7 @@
-/** Finds the backups in a target. Each has its own subdirectory, so that a new backup never touches an earlier one. */
+/**
+ * Finds the backups in a target. Each has its own subdirectory, so that a new backup never touches an earlier
+ * one.
+ */
 import { JobError } from "../../transfer/job.ts";
 import { type BackupStore, damaged, isStoreFailure } from "../store/store.ts";
 import { BlockFiles } from "./block-file.ts";
@@ -30,8 +33,8 @@ export interface Backup {
 const BACKUP_NAME = /^\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4}$/;
 
 /**
- * A name that sorts after those in `target`, even if a clock was ahead when they were given. `random`: 16 bits, which keep apart backups
- * that begin at the same time.
+ * A name that sorts after those in `target`, even if a clock was ahead when they were given. `random`: 16
+ * bits, which keep apart backups that begin at the same time.
  */
 export async function nextBackupName(target: BackupStore, wallMs: number, random: number): Promise<string> {
   const newestMs = timeOfName(backupNames(await target.list())[0] ?? "");
@@ -49,7 +52,10 @@ export function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** The directories of all backups, complete or not, the newest first. `source` may be one such directory itself. */
+/**
+ * The directories of all backups, complete or not, the newest first. `source` may be one such directory
+ * itself.
+ */
 export async function backupDirectories(source: BackupStore): Promise<readonly BackupStore[]> {
   const names = await source.list();
   if (names.includes(MANIFEST_FILE)) return [source];
@@ -64,7 +70,10 @@ export function backupNames(names: readonly string[]): readonly string[] {
     .reverse();
 }
 
-/** The complete backup that covers the latest time, or the newest that covers `untilMs`. Throws `JobError`, also if a newer one is unreadable. */
+/**
+ * The complete backup that covers the latest time, or the newest that covers `untilMs`. Throws `JobError`,
+ * also if a newer one is unreadable.
+ */
 export async function findBackup(source: BackupStore, untilMs?: number): Promise<Backup> {
   const covered: string[] = [];
   const directories = await backupDirectories(source);
@@ -150,7 +159,8 @@ export function backupOf(files: BlockFiles, manifest: Manifest, archive: Archive
 
 /** The first log time to which the snapshots can be restored. */
 export function earliestTimeOf(saved: Pick<Manifest, "groups">): number {
-  // A restore may end just before its time, and must still complete every transaction of which a snapshot has a part.
+  // A restore may end just before its time, and must still complete every transaction of which a snapshot has
+  // a part.
   const gapMs = needsArchive(saved) ? 1 : 0;
   return Math.max(...saved.groups.map(({ clockMs, logTimeMs }) => Math.max(clockMs, logTimeMs + gapMs)));
 }
@@ -160,7 +170,10 @@ export function isFollowed({ manifest }: Backup): boolean {
   return manifest.hasArchive && !manifest.isOneMoment;
 }
 
-/** The log time after which a restore must leave the archived writes out, because they may hold only a part of a transaction. */
+/**
+ * The log time after which a restore must leave the archived writes out, because they may hold only a part of
+ * a transaction.
+ */
 export function wholeUntilMs({ manifest, archive, fromMs }: Backup): number {
   if (manifest.isOneMoment) return fromMs;
   return archive !== undefined && (archive.commitMs ?? 0) > archive.untilMs

@@ -1,4 +1,7 @@
-/** The data files of a backup: compressed blocks and a checksum. `docs/internals/formats/backup.md` describes the bytes. */
+/**
+ * The data files of a backup: compressed blocks and a checksum. `docs/internals/formats/backup.md` describes
+ * the bytes.
+ */
 import xxhash from "xxhash-wasm";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
@@ -33,7 +36,10 @@ export class BlockFiles {
     return writeFile(this.store, name, false, (sink) => this.#fill(sink, name, blocks));
   }
 
-  /** Like `write`, for a file that another process may write too. `check` throws if this one must not; see `writeFile`. */
+  /**
+   * Like `write`, for a file that another process may write too. `check` throws if this one must not; see
+   * `writeFile`.
+   */
   writeIf(name: string, blocks: readonly Uint8Array[], check: () => Promise<void>): Promise<FileSummary> {
     return writeFile(this.store, name, true, async (sink) => {
       await check();
@@ -42,8 +48,8 @@ export class BlockFiles {
   }
 
   /**
-   * Yields the decoded blocks, and returns the checksum. Some damage shows only after the last block, so verify a backup before using it.
-   * `onBytes` receives the sizes of the stored pieces. Throws `JobError`.
+   * Yields the decoded blocks, and returns the checksum. Some damage shows only after the last block, so
+   * verify a backup before using it. `onBytes` receives the sizes of the stored pieces. Throws `JobError`.
    */
   async *read<T>(
     { name, checksum: expected }: { readonly name: string; readonly checksum?: string },

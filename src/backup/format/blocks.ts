@@ -1,4 +1,7 @@
-/** The blocks of archived changes and of leaderless records. Those of snapshots are in `protocol/client/backup-rows.ts`. */
+/**
+ * The blocks of archived changes and of leaderless records. Those of snapshots are in
+ * `protocol/client/backup-rows.ts`.
+ */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { decodeKey, decodeShard } from "../../../protocol/client/request-fields.ts";
@@ -22,7 +25,9 @@ export interface ArchivedEffects {
 
 export interface RecordBlock {
   readonly shard: ShardId;
-  /** In the order of their keys. A value is an encoded record (`docs/internals/formats/quorum-records.md`). */
+  /**
+   * In the order of their keys. A value is an encoded record (`docs/internals/formats/quorum-records.md`).
+   */
   readonly records: readonly KeyValue[];
 }
 
@@ -55,7 +60,10 @@ export function decodeChanges(block: Uint8Array): Change[] {
   return changes;
 }
 
-/** The last block of a file of changes: this file and the earlier ones hold every change up to the log time `untilMs`. */
+/**
+ * The last block of a file of changes: this file and the earlier ones hold every change up to the log time
+ * `untilMs`.
+ */
 export function encodeCompletion(untilMs: number): Uint8Array {
   const writer = new ByteWriter();
   writer.uint(untilMs);

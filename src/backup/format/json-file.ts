@@ -20,7 +20,10 @@ export function writeJson(store: BackupStore, name: string, content: Manifest | 
   return writeFile(store, name, false, (sink) => sink.write(encodeJson(content)));
 }
 
-/** Replaces a file that other processes may write too, and returns the new content. `change` gets the content that its result replaces. */
+/**
+ * Replaces a file that other processes may write too, and returns the new content. `change` gets the content
+ * that its result replaces.
+ */
 export function updateJson<T extends Manifest | Archive>(
   store: BackupStore,
   name: string,

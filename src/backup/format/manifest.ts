@@ -53,7 +53,10 @@ export interface GroupHead {
   /** The highest revision that the group has used. */
   readonly revision: number;
   readonly isPinned: boolean;
-  /** Set if the group has heard of a coordinator. Its snapshot may then hold a part of a transaction that another snapshot lacks. */
+  /**
+   * Set if the group has heard of a coordinator. Its snapshot may then hold a part of a transaction that
+   * another snapshot lacks.
+   */
   readonly hasBatches?: boolean;
 }
 
@@ -88,7 +91,9 @@ export interface Archive {
   readonly checksum: string;
   /** The files hold every change with a log time up to this one. */
   readonly untilMs: number;
-  /** The latest commit time of a transaction across groups in the files. Those after `untilMs` may lack parts. */
+  /**
+   * The latest commit time of a transaction across groups in the files. Those after `untilMs` may lack parts.
+   */
   readonly commitMs?: number;
   /** Set if a change in the files gives a field of a hash a deadline. */
   readonly hasFieldDeadlines?: boolean;
@@ -102,18 +107,23 @@ export interface ArchivePosition {
   readonly shards: ShardRange;
   /** The next entry. */
   readonly index: LogIndex;
-  /** No later change of these shards gets an earlier time, except for a part of a transaction across groups. */
+  /**
+   * No later change of these shards gets an earlier time, except for a part of a transaction across groups.
+   */
   readonly timeMs: number;
 }
 
-/** Whether the snapshots may divide a transaction, so that they can be restored only together with the archive. */
+/**
+ * Whether the snapshots may divide a transaction, so that they can be restored only together with the
+ * archive.
+ */
 export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
   return groups.length > 1 && groups.some(({ hasBatches }) => hasBatches);
 }
 
 /**
- * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a transaction across groups, and its
- * nodes would misread a hash whose fields have deadlines.
+ * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a
+ * transaction across groups, and its nodes would misread a hash whose fields have deadlines.
  */
 export function formatOf(content: Manifest | Archive): number {
   if ("groups" in content)

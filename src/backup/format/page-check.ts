@@ -23,8 +23,9 @@ const WORD_BITS = 30;
 const PLAIN_LEAF: Links = { height: 0, children: [], overflows: [] };
 
 /**
- * Checks that the collections in a snapshot have all their pages. Checksums do not show that if the pages were missing when the file was
- * written, and a node stops when it reads such a collection. The check keeps the roots of one shard and the page numbers of one collection.
+ * Checks that the collections in a snapshot have all their pages. Checksums do not show that if the pages
+ * were missing when the file was written, and a node stops when it reads such a collection. The check keeps
+ * the roots of one shard and the page numbers of one collection.
  */
 export class PageCheck {
   readonly #refuse: (finding: string) => never;
@@ -33,7 +34,10 @@ export class PageCheck {
   /** The collections whose pages have not been checked, by keyspace and id. */
   readonly #roots = new Map<string, Root>();
   #current = "";
-  /** The pages of the current collection. Only the tree tells which of them are overflow pages, whose links mean nothing. */
+  /**
+   * The pages of the current collection. Only the tree tells which of them are overflow pages, whose links
+   * mean nothing.
+   */
   readonly #pages = new PageSet();
   readonly #plainLeaves = new PageSet();
   readonly #links = new Map<number, Links>();
@@ -91,7 +95,9 @@ export class PageCheck {
   }
 }
 
-/** A sparse bitmap. A `Set` would take hundreds of megabytes for the pages of a collection of some gigabytes. */
+/**
+ * A sparse bitmap. A `Set` would take hundreds of megabytes for the pages of a collection of some gigabytes.
+ */
 class PageSet {
   readonly #words = new Map<number, number>();
 

@@ -27,13 +27,17 @@ export function leaderlessRecords(
   return files.read(file, decodeRecords, onBytes);
 }
 
-/** The changes after the snapshots. Those of one shard are in log order; the times of different groups interleave. */
+/**
+ * The changes after the snapshots. Those of one shard are in log order; the times of different groups
+ * interleave.
+ */
 export async function* archivedChanges(
   { archive, files, manifest }: Backup,
   onBytes?: OnBytes,
 ): AsyncGenerator<readonly Change[]> {
   const snapshotIndexes = manifest.groups.flatMap(({ index, shards }) => shardsIn(shards).map(() => index));
-  // The archive begins before the snapshots. A record never spans a snapshot that has it and one that lacks it.
+  // The archive begins before the snapshots. A record never spans a snapshot that has it and one that lacks
+  // it.
   const isNew = (change: Change): boolean =>
     change.kind === "catalog"
       ? change.catalog.timeMs >= manifest.catalog.timeMs

@@ -40,9 +40,14 @@ export interface DeletionEvent {
   readonly endMs: number;
 }
 
-/** A flush reaches the shards and databases one by one. The same one again, or a longer pause, means another flush. */
+/**
+ * A flush reaches the shards and databases one by one. The same one again, or a longer pause, means another
+ * flush.
+ */
 const FLUSH_SPAN_MS = 10_000;
-/** Flushes that are this close count as one: a FLUSHDB just before or after a FLUSHALL must not divide that. */
+/**
+ * Flushes that are this close count as one: a FLUSHDB just before or after a FLUSHALL must not divide that.
+ */
 const FLUSH_GAP_MS = 1000;
 
 export function formatEvent({ kind, keyspaces }: DeletionEvent): string {
@@ -130,7 +135,10 @@ class History {
     }
   }
 
-  /** The coordinator takes the id from the revisions of its own group, whose snapshot may be older than the collection. */
+  /**
+   * The coordinator takes the id from the revisions of its own group, whose snapshot may be older than the
+   * collection.
+   */
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
     this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
@@ -164,7 +172,8 @@ class History {
       const kept = new Set(keyspaces.live.map(({ id }) => id));
       const dropped = this.catalogs[previous]!.keyspaces.live.filter(({ id }) => !kept.has(id));
       return dropped.map(({ name }): DeletionEvent => {
-        // The first write to a new keyspace of that name proves the drop, and `catalogAt` has the new one from then on.
+        // The first write to a new keyspace of that name proves the drop, and `catalogAt` has the new one
+        // from then on.
         const successor = keyspaces.live.find((keyspace) => keyspace.name === name);
         const replacedMs = (successor && this.#firstWriteMs.get(successor.id)) ?? timeMs;
         const droppedMs = Math.min(timeMs, replacedMs);
@@ -173,7 +182,10 @@ class History {
     });
   }
 
-  /** Changes in quick succession share the time of the last one. So a keyspace exists from its first write on, if that is earlier. */
+  /**
+   * Changes in quick succession share the time of the last one. So a keyspace exists from its first write on,
+   * if that is earlier.
+   */
   catalogAt(untilMs: number): Catalog {
     const at = Math.max(
       0,

@@ -3,7 +3,10 @@ import { joinBursts } from "./bursts.ts";
 
 const steady = (seconds: number, count: number): number[] => Array<number>(seconds).fill(count);
 
-/** The bursts among these deletes per second, each as its first second and its count. A single delete lies in the middle of its second. */
+/**
+ * The bursts among these deletes per second, each as its first second and its count. A single delete lies in
+ * the middle of its second.
+ */
 function burstsOf(counts: readonly number[], fromMs = -60_000, burstsMax = 1000): number[][] {
   const rows = counts.flatMap((count, at) => {
     const [first, last] = count === 1 ? [500, 500] : [0, 900];

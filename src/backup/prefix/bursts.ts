@@ -1,6 +1,7 @@
 /**
- * Finds the deletes of one command, which reach the log in many entries and groups. The log does not name the command, so only the rate
- * tells a burst from an application's steady deletes. In doubt, rows stay apart: a row that is too long would hide the time of a mistake.
+ * Finds the deletes of one command, which reach the log in many entries and groups. The log does not name the
+ * command, so only the rate tells a burst from an application's steady deletes. In doubt, rows stay apart: a
+ * row that is too long would hide the time of a mistake.
  */
 
 interface Row {
@@ -16,11 +17,16 @@ type Span = readonly [start: number, end: number];
 const PAUSE_MS = 5000;
 /** A row this close to a burst may hold its first or its last deletes. */
 const EDGE_MS = 250;
-/** The search begins with the rows of this many deletes, and repeats with a higher floor inside each run that is no burst. */
+/**
+ * The search begins with the rows of this many deletes, and repeats with a higher floor inside each run that
+ * is no burst.
+ */
 const FIRST_FLOOR = 10;
 /** How many rows on each side give the rate around a run. */
 const NEIGHBORS = 5;
-/** A burst exceeds the rate around it by this factor. Each floor is this much higher than the previous one. */
+/**
+ * A burst exceeds the rate around it by this factor. Each floor is this much higher than the previous one.
+ */
 const CONTRAST = 3;
 /** The longer a burst is, the more deletes per second it needs. */
 const RATES = [
@@ -30,8 +36,8 @@ const RATES = [
 ] as const;
 
 /**
- * `rows` count the deletes of short periods since `fromMs`. A burst has the other fields of its first row. Only the `burstsMax` largest
- * bursts are joined; `others` are all remaining rows.
+ * `rows` count the deletes of short periods since `fromMs`. A burst has the other fields of its first row.
+ * Only the `burstsMax` largest bursts are joined; `others` are all remaining rows.
  */
 export function joinBursts<Counted extends Row>(
   rows: readonly Counted[],
@@ -76,7 +82,8 @@ function isBurst(rows: readonly Row[], [start, end]: Span, fromMs: number): bool
   // A long run at the start of the archive may be steady traffic, because no earlier rows show a lower rate.
   if (rate === RATES.at(-1) && timeMs - fromMs < EDGE_MS) return false;
   const mean = count / run.length;
-  // A slow beginning or end consists of steady deletes. The outermost rows may cover only a part of their periods.
+  // A slow beginning or end consists of steady deletes. The outermost rows may cover only a part of their
+  // periods.
   if (Math.min(countOf(run.slice(0, 2)), countOf(run.slice(-2))) < mean / CONTRAST ** 2) return false;
   const [first, last] = withEdges(rows, [start, end]);
   const around = [

@@ -1,13 +1,16 @@
 /**
- * Collects the values that keys had when they were deleted. A deletion by many commands takes time, and applications write meanwhile, so
- * no single moment of the archive has the last value of every key.
+ * Collects the values that keys had when they were deleted. A deletion by many commands takes time, and
+ * applications write meanwhile, so no single moment of the archive has the last value of every key.
  */
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { concatBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ScratchEntry, ScratchMap } from "./scratch-file.ts";
 
 export class DeletedValues {
-  /** By shard and key: the value before the first deletion. A later deletion removes only what was written after the first. */
+  /**
+   * By shard and key: the value before the first deletion. A later deletion removes only what was written
+   * after the first.
+   */
   readonly #saved: ScratchMap;
   readonly #values: ScratchMap;
   /** The deletions of the current record. */
@@ -21,13 +24,17 @@ export class DeletedValues {
     this.#values = values;
   }
 
-  /** Call this before the mutation is applied. `name` is the name of its key in `values`, or for a flush the prefix of its shard. */
+  /**
+   * Call this before the mutation is applied. `name` is the name of its key in `values`, or for a flush the
+   * prefix of its shard.
+   */
   observe(mutation: Mutation, name: Uint8Array): void {
     if (mutation.kind === "clear")
       for (const [key, entry] of this.#values.entries(name)) this.#save(concatBytes([name, key]), entry);
     if (mutation.kind === "delete" && mutation.event === "del") {
       const entry = this.#values.get(name);
-      // A command that removes the last element, such as LPOP, reports its own event and then deletes the key.
+      // A command that removes the last element, such as LPOP, reports its own event and then deletes the
+      // key.
       const isEmptied =
         entry?.isCollection && this.#notified !== undefined && equalBytes(this.#notified, name);
       if (entry !== undefined && !isEmptied) this.#pending.push([name, entry]);

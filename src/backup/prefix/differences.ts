@@ -1,6 +1,6 @@
 /**
- * Finds the live keys that a restore would change. Collections may be larger than memory, and their members come in any order, so the
- * comparison uses a fingerprint of each key.
+ * Finds the live keys that a restore would change. Collections may be larger than memory, and their members
+ * come in any order, so the comparison uses a fingerprint of each key.
  */
 import { formatId } from "../../data/stream/id.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";

@@ -1,4 +1,7 @@
-/** Predicts whether a restore makes a keyspace evict keys. Each Raft group has its own share of the limit, so the fullest one decides. */
+/**
+ * Predicts whether a restore makes a keyspace evict keys. Each Raft group has its own share of the limit, so
+ * the fullest one decides.
+ */
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { hasShard, widthOf } from "../../../protocol/shard-range.ts";
@@ -11,7 +14,10 @@ import { isRejection, retrying } from "../../transfer/retries.ts";
 
 export interface Eviction {
   readonly limitBytes: number;
-  /** The limit that the missing keys need; `undefined`: they may fit. The user may not see sizes, or the keys to replace decide. */
+  /**
+   * The limit that the missing keys need; `undefined`: they may fit. The user may not see sizes, or the keys
+   * to replace decide.
+   */
   readonly neededBytes: number | undefined;
 }
 
@@ -31,7 +37,10 @@ export class Growth {
       sums.set(slot, (sums.get(slot) ?? 0) + storedBytes);
   };
 
-  /** `live`: the settings of a created keyspace. `replaces`: the restore changes existing keys. `undefined`: no eviction is expected. */
+  /**
+   * `live`: the settings of a created keyspace. `replaces`: the restore changes existing keys. `undefined`:
+   * no eviction is expected.
+   */
   async eviction(
     job: Job,
     client: Client,

@@ -28,7 +28,10 @@ export interface KeyChanges {
   readonly count: number;
 }
 
-/** An event has a row for each millisecond up to this many rows. Then it has one for each second, and beyond `ROWS_MAX` for longer periods. */
+/**
+ * An event has a row for each millisecond up to this many rows. Then it has one for each second, and beyond
+ * `ROWS_MAX` for longer periods.
+ */
 const PREFIX_EXACT_ROWS_MAX = 10;
 const ROWS_MAX = 1000;
 /** The search for bursts needs short periods. With this many rows, those of a day last a second. */
@@ -101,7 +104,10 @@ function withBursts(deletes: readonly KeyChanges[], fromMs: number): KeyChanges[
   return [...bursts, ...rows.all()];
 }
 
-/** The changes with one event. Each event has its own period, so that frequent writes do not blur the time of a rare deletion. */
+/**
+ * The changes with one event. Each event has its own period, so that frequent writes do not blur the time of
+ * a rare deletion.
+ */
 class EventRows {
   readonly #exactRowsMax: number;
   readonly #rowsMax: number;

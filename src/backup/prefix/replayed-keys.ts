@@ -1,9 +1,10 @@
 /**
  * Computes the state of some keys at one time from a snapshot and the archived writes.
  *
- * The value of a key depends only on the mutations of that key. The pages of a collection are named by an id instead, and may have come from
- * any other key through RENAME or COPY. So a first pass replays the values, and notes which collection was copied from which. A second
- * pass replays the pages of the remaining collections and of their origins.
+ * The value of a key depends only on the mutations of that key. The pages of a collection are named by an id
+ * instead, and may have come from any other key through RENAME or COPY. So a first pass replays the values,
+ * and notes which collection was copied from which. A second pass replays the pages of the remaining
+ * collections and of their origins.
  */
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
@@ -27,7 +28,10 @@ export interface Selection {
   readonly end: ChangesEnd;
   readonly keyspace: KeyspaceId | undefined;
   readonly prefix: Uint8Array;
-  /** The keys deleted from this log time on get the values that they had then. With `isOnly`, all other keys are left out. */
+  /**
+   * The keys deleted from this log time on get the values that they had then. With `isOnly`, all other keys
+   * are left out.
+   */
   readonly deleted: { readonly sinceMs: number; readonly isOnly: boolean } | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Puts the keys with one prefix back into a cluster that is in use. The command replays them into a temporary file, and imports that twice:
- * as a dry run for the preview, and then for real. `docs/internals/decisions/restore.md` has the reasons.
+ * Puts the keys with one prefix back into a cluster that is in use. The command replays them into a temporary
+ * file, and imports that twice: as a dry run for the preview, and then for real.
+ * `docs/internals/decisions/restore.md` has the reasons.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
@@ -30,9 +31,15 @@ export interface PrefixOptions {
   readonly prefix: Uint8Array;
   /** As in `RestoreOptions`. */
   readonly untilMs: number | undefined;
-  /** Restores the keys deleted from this time on, each as it was when it was deleted. `untilMs` then ends that period. */
+  /**
+   * Restores the keys deleted from this time on, each as it was when it was deleted. `untilMs` then ends that
+   * period.
+   */
   readonly sinceMs?: number | undefined;
-  /** Leaves existing keys alone. Each write is conditional, so that includes a key that is created during the restore. */
+  /**
+   * Leaves existing keys alone. Each write is conditional, so that includes a key that is created during the
+   * restore.
+   */
   readonly isOnlyMissing?: boolean;
   /** Whether to write the keys. It is called only if there are any. */
   confirm(preview: Preview): boolean | Promise<boolean>;

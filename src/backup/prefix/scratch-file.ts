@@ -1,7 +1,7 @@
 /**
- * Ordered maps in a temporary file, for data that need not fit into memory. They are temporary tables of SQLite, which creates the file in
- * `TMPDIR` or `/var/tmp` with mode 600 and unlinks it at once. So not even a killed command leaves a copy of the keys behind, as it would
- * with the directory of an engine.
+ * Ordered maps in a temporary file, for data that need not fit into memory. They are temporary tables of
+ * SQLite, which creates the file in `TMPDIR` or `/var/tmp` with mode 600 and unlinks it at once. So not even
+ * a killed command leaves a copy of the keys behind, as it would with the directory of an engine.
  */
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import type { Edit } from "../../../protocol/log/mutations.ts";
@@ -21,7 +21,10 @@ interface Row {
 }
 
 const CACHE_KIB = 8 * 1024;
-/** Edited entries stay in memory up to this size, so that a series of appends does not rewrite a long value each time. */
+/**
+ * Edited entries stay in memory up to this size, so that a series of appends does not rewrite a long value
+ * each time.
+ */
 const EDITED_BYTES_MAX = 20 * 1024 * 1024;
 const EDITED_ENTRY_BYTES = 1024;
 
@@ -130,7 +133,10 @@ export class ScratchMap {
     this.#copyRange.run(from, prefixEnd(from), to);
   }
 
-  /** The keys come without the prefix. The map must not change meanwhile, and can serve one iteration at a time. */
+  /**
+   * The keys come without the prefix. The map must not change meanwhile, and can serve one iteration at a
+   * time.
+   */
   *entries(
     prefix: Uint8Array,
     onlyCollections = false,

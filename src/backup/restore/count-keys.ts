@@ -5,8 +5,9 @@ import { scanPages } from "../../transfer/export/scan-pages.ts";
 import type { Job } from "../../transfer/job.ts";
 
 /**
- * The number of keys in all keyspaces. Archived writes do not tell it, because they may create, replace or delete keys. `undefined`: the job
- * was interrupted, or the restored users do not allow this client to count; the restore is complete nevertheless.
+ * The number of keys in all keyspaces. Archived writes do not tell it, because they may create, replace or
+ * delete keys. `undefined`: the job was interrupted, or the restored users do not allow this client to count;
+ * the restore is complete nevertheless.
  */
 export async function countKeys(job: Job, client: Client): Promise<number | undefined> {
   const prefix = new Uint8Array();

@@ -13,8 +13,9 @@ export interface ChangesEnd {
 }
 
 /**
- * A restore ends at a flush of exactly `untilMs`, and keeps the writes that the archive lists before it. The parts of a transaction
- * across groups may lie on both sides, so with those the whole millisecond is left out.
+ * A restore ends at a flush of exactly `untilMs`, and keeps the writes that the archive lists before it. The
+ * parts of a transaction across groups may lie on both sides, so with those the whole millisecond is left
+ * out.
  */
 export function endOfChanges({ backup, report }: Verified, untilMs: number): ChangesEnd {
   const wholeMs = wholeUntilMs(backup);

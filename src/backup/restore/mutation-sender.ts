@@ -26,7 +26,10 @@ const WINDOW_BYTES = 4 * 1024 * 1024;
 /** The leader logs an edited page whole. */
 const PAGE_BYTES = 2048;
 
-/** Sends mutations to the groups of their shards. Requests are pipelined, and each group applies its mutations once and in order. */
+/**
+ * Sends mutations to the groups of their shards. Requests are pipelined, and each group applies its mutations
+ * once and in order.
+ */
 export class MutationSender {
   readonly #target: RestoreTarget;
   readonly #groups: readonly GroupStream[];
@@ -70,7 +73,10 @@ export class MutationSender {
     this.#step = "replay";
   }
 
-  /** Whether the mutation needs `copyBetweenGroups`. The original had one group then, and the target has several. */
+  /**
+   * Whether the mutation needs `copyBetweenGroups`. The original had one group then, and the target has
+   * several.
+   */
   spansGroups(mutation: Mutation): mutation is CopyPages {
     return (
       mutation.kind === "copyPages" && this.#byShard[mutation.fromShard] !== this.#byShard[mutation.shard]

@@ -18,7 +18,10 @@ import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-d
 import { RestoreTarget } from "./target.ts";
 
 export interface RestoreOptions {
-  /** A log time. A flush or a drop at exactly this time is left out. Default: the latest time that a backup covers. */
+  /**
+   * A log time. A flush or a drop at exactly this time is left out. Default: the latest time that a backup
+   * covers.
+   */
   readonly untilMs?: number | undefined;
   readonly skipsUsers?: boolean;
   /** Asked after warnings, before anything is written. */
@@ -38,7 +41,10 @@ export interface RestoreResult {
   readonly libraries: number;
 }
 
-/** Throws `JobError` or `FlotillaError`. Changes nothing unless the restored part of the backup is intact and the cluster is empty. */
+/**
+ * Throws `JobError` or `FlotillaError`. Changes nothing unless the restored part of the backup is intact and
+ * the cluster is empty.
+ */
 export async function restore(
   source: BackupStore,
   client: Client,
@@ -84,7 +90,10 @@ export async function restore(
   };
 }
 
-/** Deletes what an interrupted restore wrote, and opens the cluster to clients. `false`: no restore was running. */
+/**
+ * Deletes what an interrupted restore wrote, and opens the cluster to clients. `false`: no restore was
+ * running.
+ */
 export function abandonRestore(client: Client, job: Job): Promise<boolean> {
   return new RestoreTarget(Client.runnerOf(client), job).abandonAny();
 }
@@ -205,7 +214,10 @@ async function warningsAbout(
   return warnings;
 }
 
-/** Marks the failure of a step that has changed nothing. The client reports an unknown outcome for any request that it had to send again. */
+/**
+ * Marks the failure of a step that has changed nothing. The client reports an unknown outcome for any request
+ * that it had to send again.
+ */
 export function withoutEffect(cause: unknown): unknown {
   if (cause instanceof JobError)
     return new JobError(cause.code, cause.message, { cause, outcome: "notDone" });

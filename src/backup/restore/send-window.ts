@@ -1,4 +1,6 @@
-/** Bounds the bytes of the requests in flight. Once one has failed, `room` and `drain` reject with its error. */
+/**
+ * Bounds the bytes of the requests in flight. Once one has failed, `room` and `drain` reject with its error.
+ */
 export class SendWindow {
   readonly #bytesMax: number;
   #bytes = 0;

@@ -20,7 +20,10 @@ const PATIENCE_MS = 60_000;
 const POLL_MS = 50;
 const NO_DATA = new Uint8Array(0);
 
-/** The cluster that a restore fills. Every request can be repeated, so this repeats those that fail for a passing reason. */
+/**
+ * The cluster that a restore fills. Every request can be repeated, so this repeats those that fail for a
+ * passing reason.
+ */
 export class RestoreTarget {
   readonly #runner: RequestRunner;
   readonly #job: Job;
@@ -85,7 +88,10 @@ export class RestoreTarget {
     await this.#step(shard, { step: "merge", position: 0, data, keyspace: id }, BOOLEAN, name);
   }
 
-  /** Resolves when all nodes that respond serve clients again. `locksOut`: the restored users take this client's permissions away. */
+  /**
+   * Resolves when all nodes that respond serve clients again. `locksOut`: the restored users take this
+   * client's permissions away.
+   */
   async finish(catalog: RestoreCatalog, locksOut = false): Promise<void> {
     let isFinished = false;
     try {
@@ -119,7 +125,8 @@ export class RestoreTarget {
     for (const endMs = clock.nowMs() + PATIENCE_MS; clock.nowMs() < endMs; await pause(clock, POLL_MS)) {
       const { nodes } = await this.#run({ kind: "status", scope: "cluster" }, CLUSTER_STATUS, "any");
       if (nodes.some(({ status }) => status?.isRestoring)) continue;
-      // An engine must write its memtables before it can drop deleted data, so an empty cluster may still have a full disk.
+      // An engine must write its memtables before it can drop deleted data, so an empty cluster may still
+      // have a full disk.
       for (const { id } of nodes.filter(({ status }) => status?.readOnly))
         this.#job.warn(`${id} refuses writes until its disk has more free space; see flotilla doctor`);
       return;

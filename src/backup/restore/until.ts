@@ -3,7 +3,10 @@ const TIME = /(\d\d?):?(\d\d)(?::?(\d\d)(?:[.,](\d+))?)?/;
 const ZONE = /(Z|UTC|GMT)|([+-])(\d\d)(?::?(\d\d))?/;
 const ISO_8601 = new RegExp(`^${DATE.source}(?:(?:T| +)${TIME.source})? *(?:${ZONE.source})?$`, "i");
 
-/** An ISO 8601 time in milliseconds since the epoch; `undefined`: it is invalid. A time without a zone is local. */
+/**
+ * An ISO 8601 time in milliseconds since the epoch; `undefined`: it is invalid. A time without a zone is
+ * local.
+ */
 export function parseTime(text: string): number | undefined {
   const match = ISO_8601.exec(text.trim());
   if (match === null) return undefined;

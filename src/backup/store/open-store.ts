@@ -7,7 +7,10 @@ import type { BackupStore } from "./store.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-/** The store at a path or at `s3://bucket/prefix`. `variables`: the environment, with the settings for S3. Throws `JobError`. */
+/**
+ * The store at a path or at `s3://bucket/prefix`. `variables`: the environment, with the settings for S3.
+ * Throws `JobError`.
+ */
 export function openStore(location: string, variables: Variables, job: Job): BackupStore {
   if (location === "") throw new JobError("BAD_LOCATION", "the location of the backup is empty");
   if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(location)) return new DirectoryStore(location);
@@ -38,7 +41,8 @@ function openBucket(bucket: string, variables: Variables, job: Job): S3Bucket {
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(region === undefined ? {} : { region }),
   });
-  // Bun derives a missing endpoint from the region, and a missing region from the endpoint. A presigned URL shows both.
+  // Bun derives a missing endpoint from the region, and a missing region from the endpoint. A presigned URL
+  // shows both.
   const sample = URL.parse(client.presign("key"));
   if (sample === null) throw new JobError("BAD_LOCATION", "the endpoint or the region of S3 is not valid");
   return new S3Bucket(job, sample.origin + sample.pathname.slice(0, -"/key".length), {

@@ -1,6 +1,6 @@
 /**
- * Sends requests to one bucket. Each attempt has a deadline, and passing failures are retried with exponential backoff. Bun's own S3 client
- * has neither, and cannot cancel a request.
+ * Sends requests to one bucket. Each attempt has a deadline, and passing failures are retried with
+ * exponential backoff. Bun's own S3 client has neither, and cannot cancel a request.
  */
 import { AwsV4Signer } from "aws4fetch";
 import type { Timer } from "../../env/env.ts";
@@ -58,19 +58,28 @@ export class S3Error extends Error {
 const SILENCE_MS = 30_000;
 /** The progress of an upload is not visible, so its deadline allows for this rate: 64 kB/s. */
 const UPLOAD_BYTES_PER_MS = 64;
-/** How long a request is repeated after its first failure. A service that has never answered probably has a wrong address. */
+/**
+ * How long a request is repeated after its first failure. A service that has never answered probably has a
+ * wrong address.
+ */
 const PATIENCE_MS = 120_000;
 const FIRST_PATIENCE_MS = 5000;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 4000;
-/** After Ctrl-C, a job still writes its last changes or deletes its files. Each request then has this much time. */
+/**
+ * After Ctrl-C, a job still writes its last changes or deletes its files. Each request then has this much
+ * time.
+ */
 const GRACE_MS = 5000;
 /** Single failures are normal. */
 const FAILURES_BEFORE_WARNING = 3;
 
 const REDIRECTS_MAX = 5;
 
-/** A gateway may redirect to a maintenance page for a while. Cloudflare reports an unreachable service with 520 to 524. */
+/**
+ * A gateway may redirect to a maintenance page for a while. Cloudflare reports an unreachable service with
+ * 520 to 524.
+ */
 const TRANSIENT_STATUSES = [302, 303, 408, 429, 500, 502, 503, 504, 509, 520, 521, 522, 523, 524];
 const TRANSIENT_CODES = [
   "InternalError",
@@ -113,7 +122,10 @@ export class S3Bucket {
     this.#credentials = credentials;
   }
 
-  /** The request must be safe to repeat. Throws `S3Error`, an error of the connection, or `JobError` with the code INTERRUPTED. */
+  /**
+   * The request must be safe to repeat. Throws `S3Error`, an error of the connection, or `JobError` with the
+   * code INTERRUPTED.
+   */
   async send(request: S3Request): Promise<S3Response> {
     const { env, signal } = this.#job;
     const interrupted = new AbortController();
@@ -222,7 +234,8 @@ export class S3Bucket {
     const parameters = Object.keys(query)
       .sort()
       .map((name) => `${name}=${uriEncode(query[name]!)}`);
-    // A URL resolves the segments "." and "..", which are ordinary text in a key. An escaped slash after them prevents that.
+    // A URL resolves the segments "." and "..", which are ordinary text in a key. An escaped slash after them
+    // prevents that.
     const path = key
       .split("/")
       .map(uriEncode)
@@ -234,7 +247,10 @@ export class S3Bucket {
   }
 }
 
-/** Follows only the redirects that keep the method. `fetch` would turn a write into a GET, and report the success of that. */
+/**
+ * Follows only the redirects that keep the method. `fetch` would turn a write into a GET, and report the
+ * success of that.
+ */
 async function fetchWithSameMethod(
   url: URL,
   init: RequestInit & { readonly headers: Headers },
@@ -251,7 +267,10 @@ async function fetchWithSameMethod(
   }
 }
 
-/** The status 200 does not prove a write: a gateway may send it with its own page, and S3 sends it before it joins the parts of an upload. */
+/**
+ * The status 200 does not prove a write: a gateway may send it with its own page, and S3 sends it before it
+ * joins the parts of an upload.
+ */
 function requireConfirmation({ method, result }: S3Request, { headers, body }: S3Response): void {
   if (method === "PUT" && !headers.has("etag"))
     throw new Error("S3 did not confirm the write: the response has no ETag");

@@ -1,6 +1,9 @@
 import type { Job } from "../../transfer/job.ts";
 
-/** What a service has shown about conditional writes. A condition is a method and a header, because a service may support only some. */
+/**
+ * What a service has shown about conditional writes. A condition is a method and a header, because a service
+ * may support only some.
+ */
 export class S3Conditions {
   readonly #job: Job;
   readonly #accepted = new Set<string>();

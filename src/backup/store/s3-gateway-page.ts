@@ -1,8 +1,9 @@
 import { S3Xml } from "./s3-xml.ts";
 
 /**
- * Whether a gateway has answered a read with a page of its own, such as a notice of maintenance. A redirect alone does not prove that,
- * because some gateways redirect every read to the storage. `hasSucceeded`: the endpoint is known to be an S3 service.
+ * Whether a gateway has answered a read with a page of its own, such as a notice of maintenance. A redirect
+ * alone does not prove that, because some gateways redirect every read to the storage. `hasSucceeded`: the
+ * endpoint is known to be an S3 service.
  */
 export function isGatewayPage(
   { method, key }: { readonly method: string; readonly key: string },

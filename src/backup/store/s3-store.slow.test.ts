@@ -50,7 +50,9 @@ async function get(store: BackupStore, name: string): Promise<Buffer> {
   return Buffer.concat(await Array.fromAsync((await store.read(name))!));
 }
 
-/** `expect(...).rejects` waits in a nested event loop, which can sleep for up to a second after each pause. */
+/**
+ * `expect(...).rejects` waits in a nested event loop, which can sleep for up to a second after each pause.
+ */
 function failureOf(promise: Promise<unknown>): Promise<unknown> {
   return promise.catch((error: unknown) => error);
 }

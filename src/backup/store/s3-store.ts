@@ -52,7 +52,8 @@ export class S3Store implements BackupStore {
           if (!(error instanceof S3Error)) throw error;
           if (error.code === "NoSuchKey") return undefined;
           if (error.status === 416) return new Uint8Array(0);
-          // A proxy may replace the body of an error. But it may also answer 404 while it has no route to the service.
+          // A proxy may replace the body of an error. But it may also answer 404 while it has no route to the
+          // service.
           if (error.status === 404 && error.code === "" && !(await this.list()).includes(name))
             return undefined;
           throw error;

@@ -7,7 +7,10 @@ import { attempt, type FileSink, Overtaken } from "./store.ts";
 const PART_BYTES = 16 * 1024 * 1024;
 /** Some services send nothing while they join the parts. */
 const COMPLETION_MS = 300_000;
-/** Services refuse a condition with various errors, so only the repetition tells a refusal from a single failure. */
+/**
+ * Services refuse a condition with various errors, so only the repetition tells a refusal from a single
+ * failure.
+ */
 const CONDITION_ATTEMPTS = 3;
 const NOT_IMPLEMENTED = 501;
 
@@ -16,7 +19,9 @@ export class S3Upload implements FileSink {
   readonly #bucket: S3Bucket;
   readonly #key: string;
   readonly #location: string;
-  /** The ETag of the only object that this upload may replace; `null`: there must be none; `undefined`: any. */
+  /**
+   * The ETag of the only object that this upload may replace; `null`: there must be none; `undefined`: any.
+   */
   #replaces: string | null | undefined;
   #held: Uint8Array[] = [];
   #bytes = 0;

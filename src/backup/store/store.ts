@@ -11,8 +11,9 @@ export interface BackupStore {
   /** The content in pieces that the caller owns; `undefined`: there is no such file. */
   read(name: string): Promise<AsyncIterable<Uint8Array> | undefined>;
   /**
-   * Begins a file, which appears or replaces the old one only when it is finished. `isContested`: another process may write the same file.
-   * If one does so after this call, `finish` changes nothing, and rejects with the cause `Overtaken`.
+   * Begins a file, which appears or replaces the old one only when it is finished. `isContested`: another
+   * process may write the same file. If one does so after this call, `finish` changes nothing, and rejects
+   * with the cause `Overtaken`.
    */
   create(name: string, isContested?: boolean): Promise<FileSink>;
   /** Deletes a file if it exists. */
@@ -41,8 +42,9 @@ export class Overtaken extends Error {
 }
 
 /**
- * Writes a file durably, or leaves it as it was. For a contested file, `fill` runs again if another process has written the file meanwhile.
- * So what `fill` has read from the store is not older than the file that it replaces, however long this process is paused.
+ * Writes a file durably, or leaves it as it was. For a contested file, `fill` runs again if another process
+ * has written the file meanwhile. So what `fill` has read from the store is not older than the file that it
+ * replaces, however long this process is paused.
  */
 export async function writeFile<T>(
   store: BackupStore,

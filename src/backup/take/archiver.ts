@@ -46,8 +46,8 @@ export class Archiver {
   #writing = Promise.resolve();
 
   /**
-   * Takes the archive over: another process that follows it stops, and changes nothing from now on. `empty`: the first state of a new
-   * archive. An existing one continues from its stored state.
+   * Takes the archive over: another process that follows it stops, and changes nothing from now on. `empty`:
+   * the first state of a new archive. An existing one continues from its stored state.
    */
   static async start(
     job: Job,

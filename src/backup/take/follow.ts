@@ -1,4 +1,7 @@
-/** `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is complete. */
+/**
+ * `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is
+ * complete.
+ */
 
 import { type Job, JobError, waited } from "../../transfer/job.ts";
 import {
@@ -26,7 +29,10 @@ const CHECK_MS = 100;
 /** Each record is a change of the cluster metadata. */
 const RECORD_EVERY_MS = 60_000;
 
-/** Follows the cluster until the job's signal. Returns the last backup. Rejects if the signal comes before the first one is complete. */
+/**
+ * Follows the cluster until the job's signal. Returns the last backup. Rejects if the signal comes before the
+ * first one is complete.
+ */
 export async function follow(
   job: Job,
   source: ClusterSource,
@@ -68,8 +74,9 @@ export async function follow(
 }
 
 /**
- * Throws if another process is following into a newer backup. That happens if it began before this backup was complete, and so could not
- * take it over. `seen`: how far the newer archives reached at the last call; only one that has grown since is known to be running.
+ * Throws if another process is following into a newer backup. That happens if it began before this backup was
+ * complete, and so could not take it over. `seen`: how far the newer archives reached at the last call; only
+ * one that has grown since is known to be running.
  */
 async function yieldToSuccessor(target: Target, own: Backup, seen: Map<string, number>): Promise<void> {
   for (const { files, untilMs } of await target.archivesAfter(own.files.backupId)) {

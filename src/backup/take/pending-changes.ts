@@ -15,7 +15,10 @@ interface Group {
 
 const BLOCK_BYTES = 1024 * 1024;
 
-/** The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside a record. */
+/**
+ * The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside
+ * a record.
+ */
 export class PendingChanges {
   /** The time of the latest change that was added. */
   lastMs = 0;
@@ -52,7 +55,8 @@ export class PendingChanges {
       // A new leader's clock may be behind. A restore up to a time must get a prefix of each log.
       timeMs = Math.max(timeMs, record.timeMs);
       if (record.mutations.length === 0) continue;
-      // All parts of a transaction across groups get the same time. Later writes before a part in its log have other keys, because of its locks.
+      // All parts of a transaction across groups get the same time. Later writes before a part in its log
+      // have other keys, because of its locks.
       this.add({
         ...record,
         kind: "effects",

@@ -16,7 +16,10 @@ export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
 
 const ATTEMPTS_MAX = 5;
 
-/** The cluster has transactions across groups, so its snapshots are of no use without an archive that began before them. */
+/**
+ * The cluster has transactions across groups, so its snapshots are of no use without an archive that began
+ * before them.
+ */
 export class ArchiveNeeded extends Error {}
 
 export async function saveData(

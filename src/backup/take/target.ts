@@ -40,7 +40,10 @@ interface Entry {
 
 /** An archive that ended less than this before a snapshot may still be running. */
 const ARCHIVE_LAG_MS = 3_600_000;
-/** For the archive of a backup without `--follow`, which ends as soon as all groups have reached the time of the last snapshot. */
+/**
+ * For the archive of a backup without `--follow`, which ends as soon as all groups have reached the time of
+ * the last snapshot.
+ */
 const ONE_MOMENT: Pace = { intervalMs: 60_000, pollMs: 250 };
 
 /** The directory or bucket that holds the backups of one cluster. */
@@ -57,7 +60,10 @@ export class Target {
     this.#source = source;
   }
 
-  /** Refuses the backups of another cluster: after a disaster, a scheduled job would hide them behind those of an empty one. */
+  /**
+   * Refuses the backups of another cluster: after a disaster, a scheduled job would hide them behind those of
+   * an empty one.
+   */
   static async open(job: Job, store: BackupStore, source: ClusterSource): Promise<Target> {
     const target = new Target(job, store, source);
     for (const { backup, directory } of await target.#entries()) {
@@ -106,8 +112,9 @@ export class Target {
   }
 
   /**
-   * Takes a backup whose archive begins before the snapshots, because saving those may take longer than the nodes keep their logs. A failure
-   * leaves nothing of it. `check` may throw to discard it just before it is complete.
+   * Takes a backup whose archive begins before the snapshots, because saving those may take longer than the
+   * nodes keep their logs. A failure leaves nothing of it. `check` may throw to discard it just before it is
+   * complete.
    */
   async takeWithArchive(pace: Pace, check?: () => void): Promise<Followed> {
     const [job, source, files] = [this.#job, this.#source, await this.#newFiles()];
@@ -191,9 +198,10 @@ export class Target {
   }
 
   /**
-   * Deletes what is older than the newest `keep` backups that have all their files, and returns the locations. Spares a backup whose
-   * archive may cover later times than these, and one that cannot be read. `followed`: the id of the backup that this process is
-   * continuing, which will cover later times than all older ones.
+   * Deletes what is older than the newest `keep` backups that have all their files, and returns the
+   * locations. Spares a backup whose archive may cover later times than these, and one that cannot be read.
+   * `followed`: the id of the backup that this process is continuing, which will cover later times than all
+   * older ones.
    */
   async prune(keep: number, followed?: string): Promise<readonly string[]> {
     const deleted: string[] = [];

@@ -99,7 +99,9 @@ test("a learner may be one of the last replicas", () => {
   expect(costOfLearners(plenty, "n3", undefined)).toBeUndefined();
 });
 
-/** Runs commands against nodes that report `status`. `replicas` collects the numbers that the commands set. */
+/**
+ * Runs commands against nodes that report `status`. `replicas` collects the numbers that the commands set.
+ */
 function operatorOf(status: ClusterStatus) {
   const world = new FakeWorld();
   const cluster = new FakeCluster(world, 3, 4);

@@ -19,8 +19,8 @@ export function refused(reason: string): Reply {
 }
 
 /**
- * Whether to go on with a change. If it costs redundancy, the user is warned, and on a terminal asked. Scripts are only warned, so that
- * they keep working.
+ * Whether to go on with a change. If it costs redundancy, the user is warned, and on a terminal asked.
+ * Scripts are only warned, so that they keep working.
  */
 export async function isAccepted(
   { client, warn, ask }: CommandContext,

@@ -5,7 +5,10 @@ import { Client } from "../../client/cluster-client.ts";
 import { MODE_HINT } from "../redis/redis-mode.ts";
 import { Repl } from "../repl.ts";
 
-/** A prompt on a cluster with the keys a, b, user:1 and user:2. `answer`: to every question; `undefined`: there is no terminal. */
+/**
+ * A prompt on a cluster with the keys a, b, user:1 and user:2. `answer`: to every question; `undefined`:
+ * there is no terminal.
+ */
 async function session(answer?: string) {
   const world = new FakeWorld();
   const cluster = new FakeCluster(world, 3, 4);

@@ -2,7 +2,9 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { durationMs, UNITS_MS } from "../../lib/duration.ts";
 import { UsageError } from "../command.ts";
 
-/** The milliseconds of `500ms`, `10s`, `1.5h`, `2d`. Throws `UsageError`; `what`: what the message calls it. */
+/**
+ * The milliseconds of `500ms`, `10s`, `1.5h`, `2d`. Throws `UsageError`; `what`: what the message calls it.
+ */
 export function parseDuration(bytes: Uint8Array, what: string): number {
   const text = fromUtf8(bytes);
   const ms = durationMs(text);
@@ -18,7 +20,9 @@ export function showTime(ms: number): string {
   return ms > DATE_MS_MAX ? "in the far future" : new Date(ms).toISOString();
 }
 
-/** In the largest unit of which there are at least two, else in seconds, rounded down: `1.5s`, `90m`, `3d`. */
+/**
+ * In the largest unit of which there are at least two, else in seconds, rounded down: `1.5s`, `90m`, `3d`.
+ */
 export function showDuration(ms: number): string {
   if (ms < 1000) return `${ms}ms`;
   for (const unit of ["d", "h", "m"]) {

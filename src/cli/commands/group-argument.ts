@@ -1,4 +1,6 @@
-/** An argument that names a Raft group: by its range of shards, as `status` shows it, or by any one of them. */
+/**
+ * An argument that names a Raft group: by its range of shards, as `status` shows it, or by any one of them.
+ */
 
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import { formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
@@ -18,7 +20,10 @@ export function parseGroup(bytes: Uint8Array | undefined): GroupArgument {
   return bytes && (parseRange(fromUtf8(bytes)) ?? shardOf(bytes));
 }
 
-/** Returns a shard of the group. A range must match exactly: after a split, the command would act on only a part of it. */
+/**
+ * Returns a shard of the group. A range must match exactly: after a split, the command would act on only a
+ * part of it.
+ */
 export async function resolveShard(client: Client, group: GroupArgument): Promise<number | undefined> {
   if (typeof group !== "object") return group;
   // The status asks the replicas, so it shows a split sooner than the topology of one node.

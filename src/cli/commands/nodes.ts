@@ -11,7 +11,10 @@ export const ASKED_NODE: CommandArgument = {
   summary: "the id or address of the node to ask; default: any node",
 };
 
-/** Any address will do, so that a node can also be asked before it belongs to the cluster. `advice` ends the error. */
+/**
+ * Any address will do, so that a node can also be asked before it belongs to the cluster. `advice` ends the
+ * error.
+ */
 export async function addressOfNode(client: Client, name: string, advice = ""): Promise<string> {
   if (parseAddress(name) !== undefined) return name;
   return (await find(client, name, ({ id }) => id === name, advice)).address;

@@ -105,8 +105,8 @@ async function isConfirmed(
 }
 
 /**
- * Every survivor shuts out the lost nodes before any group goes on. The system group comes next, because it decides the members of all
- * others. After an interruption the same steps can run again.
+ * Every survivor shuts out the lost nodes before any group goes on. The system group comes next, because it
+ * decides the members of all others. After an interruption the same steps can run again.
  */
 export async function recover(client: Pick<Client, "recover">, plan: RecoveryPlan): Promise<void> {
   const { lost, survivors, groups, coordinator } = plan;

@@ -1,4 +1,7 @@
-/** The command that shows or changes the number of replicas. The cluster makes the change, so the command can be interrupted and repeated. */
+/**
+ * The command that shows or changes the number of replicas. The cluster makes the change, so the command can
+ * be interrupted and repeated.
+ */
 
 import { levelOf } from "../../../protocol/features.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
@@ -31,7 +34,10 @@ export const REPLICA_COUNT_COMMAND: Command = {
   plan: planReplicas,
 };
 
-/** The node that answers may hear of the change later than the leader. After this many polls, another change must have followed. */
+/**
+ * The node that answers may hear of the change later than the leader. After this many polls, another change
+ * must have followed.
+ */
 const STALE_POLLS_MAX = 20;
 
 function planReplicas([argument]: readonly Uint8Array[], options: Options): Action {
@@ -55,7 +61,10 @@ function planReplicas([argument]: readonly Uint8Array[], options: Options): Acti
   };
 }
 
-/** Offers to lower the number of replicas if too few nodes remain after the removal of `node`. `--yes` and scripts get only the advice. */
+/**
+ * Offers to lower the number of replicas if too few nodes remain after the removal of `node`. `--yes` and
+ * scripts get only the advice.
+ */
 export async function offerFewerReplicas(
   context: CommandContext,
   { yes }: Options,

@@ -90,7 +90,10 @@ function lossOf(usage: KeyspaceUsage, { bytes: limit, whenFull }: SizeLimit): st
   return `${usage.name} ${cause}, so ${whenFull === "evict" && note === "" ? "about" : "up to"} ${amount} would be evicted`;
 }
 
-/** Runs a job that loads data, and then warns of the keyspaces that are above their limits or have evicted keys meanwhile. */
+/**
+ * Runs a job that loads data, and then warns of the keyspaces that are above their limits or have evicted
+ * keys meanwhile.
+ */
 export async function withLimitWarnings<Result>(
   { warn }: Pick<JobContext, "warn">,
   client: Client,

@@ -1,4 +1,7 @@
-/** The command that splits a Raft group. Its arguments alone determine the split point, so repeating it never splits twice. */
+/**
+ * The command that splits a Raft group. Its arguments alone determine the split point, so repeating it never
+ * splits twice.
+ */
 
 import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";

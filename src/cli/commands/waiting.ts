@@ -18,7 +18,10 @@ const MOVE_POLL_MS = 250;
 const PROGRESS_EVERY_MS = 5_000;
 const FAILED_POLLS_MAX = 3;
 
-/** Returns the status once leadership transfers have ended. During a transfer a shard has no leader, but requests to it only wait. */
+/**
+ * Returns the status once leadership transfers have ended. During a transfer a shard has no leader, but
+ * requests to it only wait.
+ */
 export async function settledStatus(client: Client): Promise<ClusterStatus> {
   let status = await client.status();
   const deadlineMs = performance.now() + HANDOVER_MS_MAX;
@@ -29,7 +32,10 @@ export async function settledStatus(client: Client): Promise<ClusterStatus> {
   return status;
 }
 
-/** Resolves when the cluster no longer needs `node`, and reports progress meanwhile. Rejects if the cluster stays unreachable. */
+/**
+ * Resolves when the cluster no longer needs `node`, and reports progress meanwhile. Rejects if the cluster
+ * stays unreachable.
+ */
 export async function untilVacated(context: CommandContext, node: string): Promise<void> {
   let wasLeaving = false;
   const remaining = (status: ClusterStatus) => {
@@ -43,8 +49,8 @@ export async function untilVacated(context: CommandContext, node: string): Promi
 }
 
 /**
- * Resolves with the first status in which nothing is `remaining`. Meanwhile it reports what remains and which nodes are silent, except for
- * `expectedDown`. Rejects if the cluster stays unreachable.
+ * Resolves with the first status in which nothing is `remaining`. Meanwhile it reports what remains and which
+ * nodes are silent, except for `expectedDown`. Rejects if the cluster stays unreachable.
  */
 export async function untilDone(
   { client, warn }: CommandContext,

@@ -1,4 +1,6 @@
-/** The names of Redis' commands. With them, a misspelled command is a usage error that needs no connection. */
+/**
+ * The names of Redis' commands. With them, a misspelled command is a usage error that needs no connection.
+ */
 import { fromUtf8 } from "../../lib/bytes.ts";
 
 /** By the groups of Redis' documentation. */

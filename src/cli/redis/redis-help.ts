@@ -1,4 +1,7 @@
-/** Help on a Redis command, or on a group such as `@list`. The node describes it, so the text matches the version that runs. */
+/**
+ * Help on a Redis command, or on a group such as `@list`. The node describes it, so the text matches the
+ * version that runs.
+ */
 import type { Client } from "../../client/client.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { type Reply, textReply } from "../reply.ts";

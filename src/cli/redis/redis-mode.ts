@@ -1,4 +1,7 @@
-/** The prompt's Redis mode, which reads lines and prints replies as redis-cli does, and the hint that leads to it. */
+/**
+ * The prompt's Redis mode, which reads lines and prints replies as redis-cli does, and the hint that leads to
+ * it.
+ */
 import { splitInline } from "../../../protocol/resp/resp-inline.ts";
 import { type BytesReply, numberText } from "../../../protocol/resp/resp-reply.ts";
 import { FlotillaError } from "../../client/client.ts";
@@ -17,8 +20,9 @@ export const MODE_HINT = "(Redis reads this line differently; use :set redis for
 const PRINTS_TEXT =
   /^(info|lolwut|memory (malloc-stats|doctor)|cluster (nodes|info)|client (list|info)|latency (graph|doctor))(?= |$)/;
 /**
- * Every name that both tables of commands have gets the hint, except for these lines. `get`, `set` and `incr` do what Redis does, Redis
- * refuses a time with a unit and a prefix for a cursor, and only Flotilla's nodes have the others.
+ * Every name that both tables of commands have gets the hint, except for these lines. `get`, `set` and `incr`
+ * do what Redis does, Redis refuses a time with a unit and a prefix for a cursor, and only Flotilla's nodes
+ * have the others.
  */
 const NEEDS_NO_HINT = /^(get|set|incr|expire|scan(?! \d+$)|put|delete|cas|status)(?= |$)/;
 const REPETITIONS = /^[1-9]\d{0,8}$/;
@@ -48,7 +52,10 @@ export function differsInRedis(line: string, read: PromptLine): boolean {
   return !NEEDS_NO_HINT.test(words.join(" ").toLowerCase()) || /\s--\s|'.*\\\\.*'/.test(line);
 }
 
-/** What redis-cli prints for the reply to `args`, without the final newline; `undefined`: nothing. Unlike redis-cli, it sends no control characters to a terminal. */
+/**
+ * What redis-cli prints for the reply to `args`, without the final newline; `undefined`: nothing. Unlike
+ * redis-cli, it sends no control characters to a terminal.
+ */
 export function redisCliOutput(
   reply: BytesReply,
   args: readonly Uint8Array[],
@@ -63,7 +70,10 @@ export function redisCliOutput(
   return [...replyLines(reply, quote, returnsScores(nameOf(args)))].join("\n");
 }
 
-/** The error reply for a failed command. Throws a failure of the connection or the cluster, so that it gets its advice. */
+/**
+ * The error reply for a failed command. Throws a failure of the connection or the cluster, so that it gets
+ * its advice.
+ */
 export function errorReplyOf(error: Error, name: string): Error {
   if (!(error instanceof FlotillaError) || error.code === "UNAVAILABLE" || error.code === "TIMEOUT")
     throw error;

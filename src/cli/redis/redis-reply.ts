@@ -15,7 +15,10 @@ const TERMINAL_LINES = 1000;
 const NEWLINE = Uint8Array.of(0x0a);
 const SEE_ALL = "--json, --raw or a pipe prints all of it";
 
-/** The client returns integers and doubles alike as numbers. In the replies to these commands, each number is a score. */
+/**
+ * The client returns integers and doubles alike as numbers. In the replies to these commands, each number is
+ * a score.
+ */
 const RETURNS_SCORES = /^b?z(m?score|incrby|m?pop.*|(rev)?range(byscore)?|randmember|diff|inter|union)$/;
 
 /** `command`: the name of the command, in lower case. */

@@ -179,7 +179,10 @@ test("a subscriber that changes to RESP2 still prints messages", async () => {
   await hears('"after"');
 });
 
-/** Runs `lines` in a process whose output is piped to `reader`. The reader has the returned shell's input as descriptor 3. */
+/**
+ * Runs `lines` in a process whose output is piped to `reader`. The reader has the returned shell's input as
+ * descriptor 3.
+ */
 function piped(lines: string, reader: string) {
   const script = `exec 3<&0; echo "${lines}" | "$@" | { ${reader}; }`;
   const program = [process.execPath, `${import.meta.dir}/../../bin/repl.ts`, "--addr", addressOf(nodes[0]!)];

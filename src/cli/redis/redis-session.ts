@@ -1,12 +1,14 @@
 /**
- * The Redis connection of the prompt, for commands that have a state on the node: transactions, subscriptions, MONITOR, and settings such as
- * READONLY. While there is no such state, commands go through the client library, which follows a failover by itself.
+ * The Redis connection of the prompt, for commands that have a state on the node: transactions,
+ * subscriptions, MONITOR, and settings such as READONLY. While there is no such state, commands go through
+ * the client library, which follows a failover by itself.
  *
- * The session mirrors the state, because the node forgets it when the connection ends. A new connection repeats the settings. It cannot
- * restore watched keys or queued commands, so their transaction is aborted: the session refuses its commands until EXEC or DISCARD.
+ * The session mirrors the state, because the node forgets it when the connection ends. A new connection
+ * repeats the settings. It cannot restore watched keys or queued commands, so their transaction is aborted:
+ * the session refuses its commands until EXEC or DISCARD.
  *
- * Before it sends MULTI, WATCH or a command to queue, the session assumes that this fails, and only the reply corrects that. So an error or
- * a cancellation at any point leaves the transaction aborted.
+ * Before it sends MULTI, WATCH or a command to queue, the session assumes that this fails, and only the reply
+ * corrects that. So an error or a cancellation at any point leaves the transaction aborted.
  */
 import type { RespCommand } from "../../../protocol/resp/resp.ts";
 import type { BytesReply } from "../../../protocol/resp/resp-reply.ts";
@@ -26,7 +28,10 @@ import { Subscriptions } from "./subscriptions.ts";
 export interface SessionParts {
   /** The client of the current user and keyspace. Rejects if the running command is cancelled meanwhile. */
   client(): Promise<Client>;
-  /** Receives what is no reply: messages, confirmations of subscriptions, invalidations and the lines of MONITOR. */
+  /**
+   * Receives what is no reply: messages, confirmations of subscriptions, invalidations and the lines of
+   * MONITOR.
+   */
   onMessage(message: BytesReply): void;
   /** The subscriptions or MONITOR have ended with their connection. */
   onInterrupted(reason: string): void;
@@ -37,7 +42,10 @@ type TransactionState = "none" | "empty" | "queued" | "aborted";
 
 type Sent = Delivery & { readonly address: string };
 
-/** Commands that a new connection repeats. CLIENT ID and CLIENT INFO change nothing, but later commands must use the connection that they describe. */
+/**
+ * Commands that a new connection repeats. CLIENT ID and CLIENT INFO change nothing, but later commands must
+ * use the connection that they describe.
+ */
 const SETTING =
   /^(hello|read(only|write)|asking|client (setname|setinfo|no-touch|no-evict|tracking|id|info))(?= |$)/;
 /** Enough to pass two nodes that are down, and follow a redirect. */
@@ -87,7 +95,10 @@ export class RedisSession {
     return this.#transaction === "aborted" ? "TX aborted" : "TX";
   }
 
-  /** Runs one command at a time. `undefined`: `onMessage` has received the reply. Rejects with `FlotillaError`, also for an error reply. */
+  /**
+   * Runs one command at a time. `undefined`: `onMessage` has received the reply. Rejects with
+   * `FlotillaError`, also for an error reply.
+   */
   async run(args: RespCommand): Promise<BytesReply | undefined> {
     const name = nameOf(args);
     const command = `${name} ${nameOf(args.slice(1))}`;
@@ -186,7 +197,8 @@ export class RedisSession {
     try {
       return replyOf(await this.#send(args, before), false);
     } catch (error) {
-      // A node that rejects the command itself, for example for a missing permission, keeps the transaction open.
+      // A node that rejects the command itself, for example for a missing permission, keeps the transaction
+      // open.
       if (!/^EXECABORT/.test((error as Error).message)) this.disconnect("the transaction failed");
       throw error;
     }
@@ -215,7 +227,8 @@ export class RedisSession {
       );
       if (delivery.kind === "refused" && this.#settings.size > 0) {
         this.#settings.clear();
-        // The node may refuse a setting that it accepted from another user. That must not make the new user's AUTH fail.
+        // The node may refuse a setting that it accepted from another user. That must not make the new user's
+        // AUTH fail.
         if (delivery.error.startsWith("NOPERM")) return this.#send(args, transaction);
       }
       const redirect = isWritingScript(args) ? undefined : redirectOf(delivery);

@@ -1,4 +1,7 @@
-/** Follows the subscriptions and MONITOR of one Redis connection, in order to tell its messages from its replies. */
+/**
+ * Follows the subscriptions and MONITOR of one Redis connection, in order to tell its messages from its
+ * replies.
+ */
 import type { RespCommand } from "../../../protocol/resp/resp.ts";
 import { type BytesReply, Push } from "../../../protocol/resp/resp-reply.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -26,7 +29,10 @@ export class Subscriptions {
     return this.#isSubscribed() ? "subscribed" : undefined;
   }
 
-  /** Notes a command before it is sent. A node confirms each name, and an unsubscription without names at least once. */
+  /**
+   * Notes a command before it is sent. A node confirms each name, and an unsubscription without names at
+   * least once.
+   */
   expect(args: RespCommand): void {
     this.#pending = nameOf(args);
     const [, letter] = SUBSCRIPTION.exec(this.#pending) ?? [];
@@ -40,7 +46,8 @@ export class Subscriptions {
     const [first, name] = Array.isArray(reply) ? reply : [];
     const kind = first instanceof Uint8Array ? nameOf([first]) : "";
     const isSubscribed = this.#isSubscribed();
-    // The first confirmation shows the protocol. In RESP2, the only other array that a subscriber can receive is the reply to PING.
+    // The first confirmation shows the protocol. In RESP2, the only other array that a subscriber can receive
+    // is the reply to PING.
     if (this.#confirmationsLeft > 0 && !isSubscribed) this.#hasPushes = reply instanceof Push;
     const isResp2Push =
       !this.#hasPushes && (isSubscribed || this.#confirmationsLeft > 0) && !["", "pong"].includes(kind);

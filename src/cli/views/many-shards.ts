@@ -1,4 +1,6 @@
-/** How `status` and `info` sum up the shards of a cluster that has too many groups for a table in a terminal. */
+/**
+ * How `status` and `info` sum up the shards of a cluster that has too many groups for a table in a terminal.
+ */
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { roleName } from "../../health/figures.ts";

@@ -16,7 +16,10 @@ import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type ClientOptions, connect } from "../client.ts";
 import { Client } from "../cluster-client.ts";
 
-/** The clients' clock counts turns of the event loop that the nodes share, so a busy machine does not make a node seem silent. */
+/**
+ * The clients' clock counts turns of the event loop that the nodes share, so a busy machine does not make a
+ * node seem silent.
+ */
 const clock = new VirtualClock();
 const ticker = setInterval(() => clock.advance(2), 2);
 afterAll(() => clearInterval(ticker));
@@ -28,7 +31,10 @@ afterEach(async () => {
   await Promise.all(nodes.map(({ node }) => node.stop()));
 });
 
-/** `network.fault` sees the bytes that the client receives. `cut` drops them with their connection; `drop` only drops them. */
+/**
+ * `network.fault` sees the bytes that the client receives. `cut` drops them with their connection; `drop`
+ * only drops them.
+ */
 async function start(count = 1, options: MemoryNodeOptions = {}, settings: Partial<ClientOptions> = {}) {
   nodes = await startMemoryNodes(count, options);
   const addresses = nodes.map(({ port }) => `127.0.0.1:${port}`);

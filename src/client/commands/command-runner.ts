@@ -1,7 +1,7 @@
 /**
- * Sends Redis commands in RESP3, on the port and with the credentials of the binary protocol. The node that receives a command routes it,
- * and executes it once even if the leader changes. The client cannot know what a node did before it died, so it repeats a command only if
- * that was not sent, was refused, or only reads.
+ * Sends Redis commands in RESP3, on the port and with the credentials of the binary protocol. The node that
+ * receives a command routes it, and executes it once even if the leader changes. The client cannot know what
+ * a node did before it died, so it repeats a command only if that was not sent, was refused, or only reads.
  */
 import { ERRORS, isBlockedMessage } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
@@ -63,7 +63,10 @@ export class CommandRunner {
     this.#env = env;
   }
 
-  /** Rejects with a `FlotillaError`, or with a `ProtocolError` for a command that cannot be sent. `keyspace`: `undefined` is the default one. */
+  /**
+   * Rejects with a `FlotillaError`, or with a `ProtocolError` for a command that cannot be sent. `keyspace`:
+   * `undefined` is the default one.
+   */
   async run(args: RespCommand, keyspace: Keyspace | undefined, signal?: AbortSignal): Promise<BytesReply> {
     const command = encodeSingleCommand(args);
     const connections = this.#connectionsOf(keyspace);
@@ -98,9 +101,10 @@ export class CommandRunner {
   }
 
   /**
-   * Sends commands to the leader of `slot` in one piece, and only once. That costs far less than `run` for each. They must not block or leave a
-   * transaction open. The result has `undefined` for a command without a reply, whose outcome is unknown. Throws `ProtocolError`, and
-   * sends nothing, if a command exceeds a size limit.
+   * Sends commands to the leader of `slot` in one piece, and only once. That costs far less than `run` for
+   * each. They must not block or leave a transaction open. The result has `undefined` for a command without a
+   * reply, whose outcome is unknown. Throws `ProtocolError`, and sends nothing, if a command exceeds a size
+   * limit.
    */
   pipeline(
     commands: readonly RespCommand[],
@@ -195,7 +199,10 @@ export class CommandRunner {
     });
   }
 
-  /** Asks a node, so that the library needs no table of commands. Without an answer, the command counts as a write. */
+  /**
+   * Asks a node, so that the library needs no table of commands. Without an answer, the command counts as a
+   * write.
+   */
   #onlyReads(args: RespCommand, { connections }: Invocation, address: string): Promise<boolean> {
     const name = fromUtf8(args[0]!).toLowerCase();
     let isReadOnly = this.#readOnly.get(name);

@@ -4,7 +4,10 @@ import { parseAddress } from "../../lib/address.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
 
-/** The result of one attempt. `refused`: the node rejected the login or the keyspace, and the command was not sent. */
+/**
+ * The result of one attempt. `refused`: the node rejected the login or the keyspace, and the command was not
+ * sent.
+ */
 export type Delivery =
   | { readonly kind: "reply"; readonly reply: BytesReply }
   | { readonly kind: "refused"; readonly error: string }
@@ -20,11 +23,16 @@ export interface Attempt {
 }
 
 export interface RedisConnectionSetup extends ConnectionEnv, ConnectionOptions {
-  /** HELLO and SELECT. Other commands wait for their replies, or they could run as another user or in another keyspace. */
+  /**
+   * HELLO and SELECT. Other commands wait for their replies, or they could run as another user or in another
+   * keyspace.
+   */
   readonly greeting: readonly Uint8Array[];
   /** Resolves if the node answers on its other connection. */
   ping(address: string): Promise<unknown>;
-  /** Called after the greeting. Resolves to an error if SELECT has found another keyspace with the same name. */
+  /**
+   * Called after the greeting. Resolves to an error if SELECT has found another keyspace with the same name.
+   */
   readonly validateKeyspace: ((address: string) => Promise<string | undefined>) | undefined;
 }
 
@@ -133,7 +141,10 @@ export class RedisConnection implements ConnectionHandler {
     if (this.#timer === undefined) this.#watchSilence();
   }
 
-  /** A blocked command is silent, too. So the connection is lost only if the node does not answer a ping either. */
+  /**
+   * A blocked command is silent, too. So the connection is lost only if the node does not answer a ping
+   * either.
+   */
   #watchSilence(): void {
     const { clock, ping, quietMs, silenceMs } = this.#setup;
     this.#timer?.cancel();

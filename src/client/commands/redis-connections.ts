@@ -9,8 +9,8 @@ import { RedisConnection, type RedisConnectionSetup, type RedisListener } from "
 const IDLE_MAX = 16;
 
 /**
- * The Redis connections of one keyspace. Commands that cannot block share one connection to each node. A blocking command needs one for
- * itself, because a node executes nothing behind it.
+ * The Redis connections of one keyspace. Commands that cannot block share one connection to each node. A
+ * blocking command needs one for itself, because a node executes nothing behind it.
  */
 export class RedisConnections {
   /** The node that gets all commands while its connection lasts, which keeps them in order. */

@@ -10,8 +10,8 @@ const RENEWAL_SHARE = 1 / 3;
 const RETRY_SHARE = 1 / 20;
 
 /**
- * Keeps a key from expiring, and tells when it may have expired. The time to live counts from the moment a request was sent, which is
- * before the leader began to count, and on the monotonic clock.
+ * Keeps a key from expiring, and tells when it may have expired. The time to live counts from the moment a
+ * request was sent, which is before the leader began to count, and on the monotonic clock.
  */
 export class Lease {
   readonly #runner: LeaseRunner;

@@ -1,10 +1,12 @@
 /**
- * Locks. The holder is the client whose random id is in the lock's key, which expires unless it is renewed. Only a transaction that finds the
- * key missing writes it, and the revision of that write is the fencing token. Nothing else matters for mutual exclusion.
+ * Locks. The holder is the client whose random id is in the lock's key, which expires unless it is renewed.
+ * Only a transaction that finds the key missing writes it, and the revision of that write is the fencing
+ * token. Nothing else matters for mutual exclusion.
  *
- * A queue gives order, and wakes one waiter at a time. The key `:last` has the id of the last waiter. Each waiter has a key of its own, and
- * watches that of its predecessor; only the first one watches the lock. A waiter that gives up leaves the id of its predecessor in its key.
- * If a waiter dies, its key expires, and its successor competes with the first one.
+ * A queue gives order, and wakes one waiter at a time. The key `:last` has the id of the last waiter. Each
+ * waiter has a key of its own, and watches that of its predecessor; only the first one watches the lock. A
+ * waiter that gives up leaves the id of its predecessor in its key. If a waiter dies, its key expires, and
+ * its successor competes with the first one.
  */
 import type { TransactionResult } from "../../../protocol/client/transaction-messages.ts";
 import { FlotillaError } from "../errors.ts";
@@ -17,18 +19,27 @@ export interface Lock extends AsyncDisposable {
   /** Higher than that of every earlier holder of this lock. */
   readonly fencingToken: number;
   /**
-   * Aborts with LOCK_LOST when the lock is released or its client is closed, and when the lock may be lost: its key was deleted, or
-   * 90% of `ttlMs` have passed since the last successful renewal was sent. The client renews after each third of `ttlMs`.
+   * Aborts with LOCK_LOST when the lock is released or its client is closed, and when the lock may be lost:
+   * its key was deleted, or 90% of `ttlMs` have passed since the last successful renewal was sent. The client
+   * renews after each third of `ttlMs`.
    */
   readonly signal: AbortSignal;
-  /** Holds as long as the lock is held. A transaction that includes it cannot write after another client has taken the lock. */
+  /**
+   * Holds as long as the lock is held. A transaction that includes it cannot write after another client has
+   * taken the lock.
+   */
   readonly fence: Comparison;
-  /** Does nothing to a later holder. Disposal does the same but ignores errors, because the lock expires anyway. */
+  /**
+   * Does nothing to a later holder. Disposal does the same but ignores errors, because the lock expires
+   * anyway.
+   */
   release(): Promise<void>;
 }
 
 export interface TryLockOptions {
-  /** How long the lock outlasts a holder that has stopped renewing it, from 100 ms to one day. Default 10,000. */
+  /**
+   * How long the lock outlasts a holder that has stopped renewing it, from 100 ms to one day. Default 10,000.
+   */
   readonly ttlMs?: number | undefined;
 }
 
@@ -72,7 +83,10 @@ export class LockRequest {
     this.#ownKey = this.#keyOfWaiter(this.#id);
   }
 
-  /** The signal ends the wait, also while the cluster does not respond. The keys are then cleaned up in the background. */
+  /**
+   * The signal ends the wait, also while the cluster does not respond. The keys are then cleaned up in the
+   * background.
+   */
   async acquire(): Promise<Lock> {
     const signal = this.#signal;
     throwIfAborted(signal);
@@ -113,7 +127,10 @@ export class LockRequest {
     }
   }
 
-  /** Waiters that give up together can leave `:last` behind, with the id of one of them. Returns `false` if a client still waits. */
+  /**
+   * Waiters that give up together can leave `:last` behind, with the id of one of them. Returns `false` if a
+   * client still waits.
+   */
   async #deleteDesertedQueue(last: string): Promise<boolean> {
     for (let id: string | undefined = last; id !== undefined; ) {
       id = await this.#store.getText(this.#keyOfWaiter(id));
@@ -209,7 +226,8 @@ export class LockRequest {
 
   #hold(fencingToken: number, sentMs: number): Lock {
     const lease = new Lease(this.#runner, this.#ttlMs, sentMs, () => this.#renew(this.#key, this.#id));
-    // A deletion would otherwise go unnoticed until the next renewal. If this watch fails, the lease still holds.
+    // A deletion would otherwise go unnoticed until the next renewal. If this watch fails, the lease still
+    // holds.
     this.#until(this.#key, (value) => value !== this.#id, lease.signal).then(
       () => lease.end("the lock has expired or was deleted"),
       () => undefined,

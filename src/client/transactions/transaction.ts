@@ -1,12 +1,12 @@
 /**
- * Optimistic transactions. A function reads keys and buffers its writes. One request then compares all keys that it has read, and applies
- * the writes if none has changed. Otherwise the function runs again.
+ * Optimistic transactions. A function reads keys and buffers its writes. One request then compares all keys
+ * that it has read, and applies the writes if none has changed. Otherwise the function runs again.
  *
- * That request is the serialization point: the function has seen exactly the values that the keys have at that moment. So it does no harm
- * if a key that was read as missing has been created and deleted in between.
+ * That request is the serialization point: the function has seen exactly the values that the keys have at
+ * that moment. So it does no harm if a key that was read as missing has been created and deleted in between.
  *
- * A function that only reads would starve among writers. So a failed comparison returns the current values of its keys, and an attempt that
- * uses only this snapshot and writes nothing needs no comparison.
+ * A function that only reads would starve among writers. So a failed comparison returns the current values of
+ * its keys, and an attempt that uses only this snapshot and writes nothing needs no comparison.
  */
 import type { KeyComparison, KeyOperation } from "../../../protocol/client/transaction-messages.ts";
 import { optionsOf, unchecked } from "../../lib/arguments.ts";
@@ -22,7 +22,10 @@ import type { KeyRunner } from "../keyspace-runner.ts";
 import type { RequestRunner } from "../request-runner.ts";
 import { type Comparison, compareAndRun, putOperation } from "./compare-and-run.ts";
 
-/** The keys, as one attempt of a transaction sees them. Reads are repeatable, and see the attempt's own writes. */
+/**
+ * The keys, as one attempt of a transaction sees them. Reads are repeatable, and see the attempt's own
+ * writes.
+ */
 export interface Transaction {
   get(key: Bytes): Promise<Uint8Array | undefined>;
   getText(key: Bytes): Promise<string | undefined>;
@@ -36,8 +39,8 @@ export interface TransactionOptions {
   /** How often the function may run before the transaction rejects with CONFLICT. Default 32. */
   readonly attemptsMax?: number | undefined;
   /**
-   * The `fence` of a lock. If the lock is no longer held at the commit, the transaction rejects with LOCK_LOST. The fence counts toward
-   * the limit of keys that a transaction may read.
+   * The `fence` of a lock. If the lock is no longer held at the commit, the transaction rejects with
+   * LOCK_LOST. The fence counts toward the limit of keys that a transaction may read.
    */
   readonly fence?: Comparison | undefined;
 }
@@ -150,7 +153,10 @@ class Attempt implements Transaction {
     this.#writes.set(nameOf(bytes), { kind: "delete", key: bytes });
   }
 
-  /** Validates the reads, and with `commits` applies the writes. After a conflict, returns the snapshot for the next attempt. */
+  /**
+   * Validates the reads, and with `commits` applies the writes. After a conflict, returns the snapshot for
+   * the next attempt.
+   */
   async finish(commits: boolean, fence: KeyComparison | undefined): Promise<Snapshot | undefined> {
     this.#isOver = true;
     if (commits && this.#failedRead !== undefined) throw this.#failedRead;

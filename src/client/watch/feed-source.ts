@@ -13,7 +13,10 @@ export type FeedSources = (keyspace?: Keyspace) => FeedSource;
 /** Each failure has taken the client's whole timeout, unless the node refused at once. */
 const RETRY_MS = 100;
 
-/** Makes the sources for the watches of one client, which share their requests. Watches retry until the client is closed. */
+/**
+ * Makes the sources for the watches of one client, which share their requests. Watches retry until the client
+ * is closed.
+ */
 export function feedSources(runner: RequestRunner): FeedSources {
   const run = (request: WatchStart | Changes, shard: number): Promise<ChangePage> =>
     runner.run(request, CHANGES, { slot: (shard * SLOTS) / runner.shards });

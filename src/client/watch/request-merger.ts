@@ -9,8 +9,8 @@ interface Member {
 }
 
 /**
- * Sends the requests of one turn that have the same position as one request with all their filters. A leader gives its idle watchers
- * the same position, so thousands of them cost a few requests a second.
+ * Sends the requests of one turn that have the same position as one request with all their filters. A leader
+ * gives its idle watchers the same position, so thousands of them cost a few requests a second.
  */
 export class RequestMerger {
   readonly #send: (request: Changes) => Promise<ChangePage>;
@@ -22,7 +22,9 @@ export class RequestMerger {
     this.#endOfTurn = endOfTurn;
   }
 
-  /** Busy watchers stay apart from idle ones, whose filters would otherwise be sent again after each change. */
+  /**
+   * Busy watchers stay apart from idle ones, whose filters would otherwise be sent again after each change.
+   */
   run(request: Changes, isBusy: boolean): Promise<ChangePage> {
     const { history, keyspace, from, waitMs, filters } = request;
     if (filters === undefined) return this.#send(request);

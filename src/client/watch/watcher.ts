@@ -31,8 +31,9 @@ const OPTIONS = onlyOptionsOf<WatchOptions>(
 );
 
 /**
- * The events of a watch, for one `for await` loop. The watcher survives failovers and restarts by itself. The loop ends when the
- * watcher or its client is closed. It throws a `FlotillaError` if the watch cannot continue without a gap (COMPACTED), or is not allowed.
+ * The events of a watch, for one `for await` loop. The watcher survives failovers and restarts by itself. The
+ * loop ends when the watcher or its client is closed. It throws a `FlotillaError` if the watch cannot
+ * continue without a gap (COMPACTED), or is not allowed.
  */
 export class Watcher implements AsyncIterable<WatchEvent> {
   readonly #opening: Promise<Watch>;
@@ -59,8 +60,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * The position after the last event; `undefined` before `ready`. It also advances while the loop waits, so save this one if events
-   * are rare.
+   * The position after the last event; `undefined` before `ready`. It also advances while the loop waits, so
+   * save this one if events are rare.
    */
   get token(): string | undefined {
     return this.#eventToken ?? this.#watch?.token;

@@ -1,6 +1,7 @@
 /**
- * Decides what clients may do. Each request with a caller is checked here on the node that received it and on the node that carries it
- * out, so a forwarded one is checked with the rules that hold there. Redis commands are checked as commands first (`admission.ts`).
+ * Decides what clients may do. Each request with a caller is checked here on the node that received it and on
+ * the node that carries it out, so a forwarded one is checked with the rules that hold there. Redis commands
+ * are checked as commands first (`admission.ts`).
  */
 import { callerOf } from "../../../protocol/client/caller.ts";
 import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
@@ -37,7 +38,10 @@ export interface AccessControlDependencies {
   readonly requiresAuth: boolean;
   /** The node joins with a token, so its cluster may have users. */
   readonly expectsUsers?: boolean;
-  /** The addresses of this node: a client of the same machine comes from one of them, or from a loopback address. */
+  /**
+   * The addresses of this node: a client of the same machine comes from one of them, or from a loopback
+   * address.
+   */
   readonly ownHosts: readonly string[];
   readonly nameOf: (keyspace: KeyspaceId) => string;
   readonly tokens: () => readonly JoinToken[];
@@ -45,7 +49,10 @@ export interface AccessControlDependencies {
   readonly passwords?: PasswordChecks;
 }
 
-/** A node that joins authenticates as this user, with its token as the password. No user can have a name with blanks. */
+/**
+ * A node that joins authenticates as this user, with its token as the password. No user can have a name with
+ * blanks.
+ */
 export const JOINING_USER = "joining node";
 /** What every user may do with its own connection. */
 const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
@@ -56,7 +63,10 @@ const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
-/** The requests that the server sends for itself, or for a command that was checked. They touch no keys, and change nothing. */
+/**
+ * The requests that the server sends for itself, or for a command that was checked. They touch no keys, and
+ * change nothing.
+ */
 const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
   "topology",
   "status",
@@ -67,7 +77,7 @@ const USER_URI = "flotilla:user:";
 const DENIALS_MAX = 128;
 /** A denial that is repeated within this time is counted, as in Redis. */
 const SAME_DENIAL_MS = 60_000;
-/** Most denials that are logged in this time. */
+/** The maximum number of denials that are logged in this time. */
 const REPORTS_MAX = 100;
 
 export class AccessControl implements Access {
@@ -112,8 +122,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Takes over the users of the system group. `areKnown`: `false` on a node that has joined, and has heard of none yet. Returns whether a
-   * user has changed.
+   * Takes over the users of the system group. `areKnown`: `false` on a node that has joined, and has heard of
+   * none yet. Returns whether a user has changed.
    */
   learn(users: readonly User[], areKnown: boolean): boolean {
     this.areUsersKnown = areKnown;
@@ -131,7 +141,10 @@ export class AccessControl implements Access {
     return isListed || this.#requiresAuth ? this.#users : [byDefault, ...this.#users];
   }
 
-  /** Whether a client may do everything without having authenticated. The user `default` allows it until it is changed. */
+  /**
+   * Whether a client may do everything without having authenticated. The user `default` allows it until it is
+   * changed.
+   */
   get isOpenToAll(): boolean {
     const user = this.userOf({ remote: "", encryption: undefined });
     return user !== undefined && this.permissionsOf(user).isUnlimited;
@@ -213,7 +226,10 @@ export class AccessControl implements Access {
     return errorResponse("DENIED", message);
   }
 
-  /** The handler for clients: without a caller they get nothing that matters, whatever way a request takes through the server. */
+  /**
+   * The handler for clients: without a caller they get nothing that matters, whatever way a request takes
+   * through the server.
+   */
   forClients(handler: RequestHandler): RequestHandler {
     return {
       execute: (request, sink, requestId, routing) => {

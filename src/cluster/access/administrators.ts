@@ -4,12 +4,18 @@ import { type NamedCommand, Permissions } from "../../security/permissions.ts";
 import { DEFAULT_USER_NAME, type User } from "../../security/user.ts";
 import { afterChange } from "../../security/user-facts.ts";
 
-/** The users that can log in and run ACL SETUSER. A cluster that requires authentication must keep one of them. */
+/**
+ * The users that can log in and run ACL SETUSER. A cluster that requires authentication must keep one of
+ * them.
+ */
 export class Administrators {
   readonly #users: () => readonly User[];
   readonly #commands: readonly NamedCommand[];
   readonly #acceptsCertificates: boolean;
-  /** Users whose deletion or demotion was proposed, and may still be applied. Each applied change replaces the user's object. */
+  /**
+   * Users whose deletion or demotion was proposed, and may still be applied. Each applied change replaces the
+   * user's object.
+   */
   readonly #leaving = new WeakSet<User>();
 
   constructor(users: () => readonly User[], commands: readonly NamedCommand[], acceptsCertificates: boolean) {
@@ -22,7 +28,10 @@ export class Administrators {
     return this.#users().some((user) => this.#isAdministrator(user));
   }
 
-  /** Call it before proposing a valid change. Returns an error if the change would remove the last administrator or the last user. */
+  /**
+   * Call it before proposing a valid change. Returns an error if the change would remove the last
+   * administrator or the last user.
+   */
   approve({ user: name, rules }: ChangeUser): ErrorResponse | undefined {
     const users = this.#users();
     const before = users.find((user) => user.name === name);

@@ -1,6 +1,6 @@
 /**
- * The audit log of a node: a line of JSON for each change that a client has asked this node for, and for refused attempts. It is a file in
- * the data directory. When it is full, it becomes `audit.log.1`, and so on.
+ * The audit log of a node: a line of JSON for each change that a client has asked this node for, and for
+ * refused attempts. It is a file in the data directory. When it is full, it becomes `audit.log.1`, and so on.
  */
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
@@ -17,7 +17,9 @@ const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const OLD_FILES = 4;
 const FAILURES_PER_MINUTE_MAX = 100;
 
-/** Which requests of operators are changes, or begin a backup. TypeScript asks for an answer for each new one. */
+/**
+ * Which requests of operators are changes, or begin a backup. TypeScript asks for an answer for each new one.
+ */
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   authenticate: false,
   changeFunctions: true,

@@ -1,4 +1,6 @@
-/** What the audit log says about an event: no passwords, no control characters, and a line of bounded length. */
+/**
+ * What the audit log says about an event: no passwords, no control characters, and a line of bounded length.
+ */
 import type { ChangeUser, ClientResponse } from "../../../protocol/messages.ts";
 import { escapeControls, shorten } from "../../lib/printable-text.ts";
 import type { AuditEvent } from "../../net/access.ts";

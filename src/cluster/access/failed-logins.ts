@@ -1,7 +1,9 @@
 import type { Clock } from "../../env/env.ts";
 
 const FAILURES_MAX = 20;
-/** For all users together. An application with a wrong password must not lock out others on its host at once. */
+/**
+ * For all users together. An application with a wrong password must not lock out others on its host at once.
+ */
 const FAILURES_OF_HOST_MAX = 200;
 const WINDOW_MS = 60_000;
 const KNOWN_MAX = 10_000;
@@ -14,7 +16,10 @@ interface Failures {
   readonly sinceMs: number;
 }
 
-/** Stops a host from guessing passwords: after some wrong ones for a user, or many for any user, it has to wait. */
+/**
+ * Stops a host from guessing passwords: after some wrong ones for a user, or many for any user, it has to
+ * wait.
+ */
 export class FailedLogins {
   readonly #clock: Pick<Clock, "nowMs">;
   /** By host, and by host and user, the oldest window first. */
@@ -29,8 +34,8 @@ export class FailedLogins {
   }
 
   /**
-   * Runs `check` and counts a result of `false`. Resolves with `undefined`, without a check, if the host has to wait. Attempts for one
-   * user run one at a time, so that concurrent connections cannot exceed the limit.
+   * Runs `check` and counts a result of `false`. Resolves with `undefined`, without a check, if the host has
+   * to wait. Attempts for one user run one at a time, so that concurrent connections cannot exceed the limit.
    */
   async attempt(host: string, user: string, check: Check): Promise<boolean | undefined> {
     const name = nameOf(host, user);

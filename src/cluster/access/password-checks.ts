@@ -1,6 +1,7 @@
 /**
- * Checks passwords. One check takes 100 ms and 64 MiB by design, and thousands of clients reconnect at once. So right passwords are
- * remembered by a digest with a secret of this process, checks of the same password are done once, and few run at the same time.
+ * Checks passwords. One check takes 100 ms and 64 MiB by design, and thousands of clients reconnect at once.
+ * So right passwords are remembered by a digest with a secret of this process, checks of the same password
+ * are done once, and few run at the same time.
  */
 
 /** The hash functions, which tests replace. */
@@ -33,8 +34,8 @@ export class PasswordChecks {
   }
 
   /**
-   * Whether `password` belongs to one of `hashes`. Without hashes it compares with a made-up one, so that the time does not tell whether
-   * there is such a user. `undefined`: too many checks wait.
+   * Whether `password` belongs to one of `hashes`. Without hashes it compares with a made-up one, so that the
+   * time does not tell whether there is such a user. `undefined`: too many checks wait.
    */
   async check(hashes: readonly string[], password: Uint8Array): Promise<boolean | undefined> {
     const digest = this.#digestOf(hashes, password);

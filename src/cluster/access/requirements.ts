@@ -1,7 +1,8 @@
 /**
- * Whether the cluster requires authentication and TLS. The leader of the system group records a requirement once all members enforce it.
- * From then on every node enforces it regardless of its flags, until an administrator lifts it. Lifting opens no node: each one keeps
- * the requirement until it is restarted with the flag that turns it off.
+ * Whether the cluster requires authentication and TLS. The leader of the system group records a requirement
+ * once all members enforce it. From then on every node enforces it regardless of its flags, until an
+ * administrator lifts it. Lifting opens no node: each one keeps the requirement until it is restarted with
+ * the flag that turns it off.
  */
 import { errorResponse } from "../../../protocol/errors.ts";
 import { featuresAt } from "../../../protocol/features.ts";
@@ -28,7 +29,10 @@ export class Requirements {
     this.#deps = deps;
   }
 
-  /** What a joining node must enforce: the recorded requirements, and those that every member with a known setting enforces. */
+  /**
+   * What a joining node must enforce: the recorded requirements, and those that every member with a known
+   * setting enforces.
+   */
   get inherited(): readonly Requirement[] {
     const { requirements } = this.#deps.metadata();
     return REQUIREMENTS.filter(
@@ -40,7 +44,10 @@ export class Requirements {
     return this.#members.some((node) => this.#deps.enforcedBy(node)?.includes(name));
   }
 
-  /** The commands that bring the record up to date with the members. The leader of the system group proposes them. */
+  /**
+   * The commands that bring the record up to date with the members. The leader of the system group proposes
+   * them.
+   */
   commands(): readonly SystemCommand[] {
     const { featureLevel, requirements } = this.#deps.metadata();
     if (!featuresAt(() => featureLevel.level).isActive("requirements")) return [];

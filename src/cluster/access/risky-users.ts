@@ -4,7 +4,7 @@ import type { Permissions } from "../../security/permissions.ts";
 import type { User } from "../../security/user.ts";
 import { USER_RISKS, type UserRisk } from "../../security/user-risks.ts";
 
-/** The most names in one line of the log. */
+/** The maximum number of names in one line of the log. */
 const NAMES_MAX = 20;
 
 /** Finds the users to which `USER_RISKS` apply, and logs each when the node starts or the risk is new. */

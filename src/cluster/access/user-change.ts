@@ -1,4 +1,7 @@
-/** Prepares a client's change of a user for the system group: validates the rules, and replaces passwords with hashes. */
+/**
+ * Prepares a client's change of a user for the system group: validates the rules, and replaces passwords with
+ * hashes.
+ */
 
 import { USER_RULES_MAX } from "../../../protocol/client/access-requests.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
@@ -49,8 +52,9 @@ export async function prepareUserChange(
 }
 
 /**
- * By password: the user's hashes of it, or else a new hash. Hashes are salted, so a password can have several: version 0.2.0 stored one
- * each time it was added, and two nodes may add it concurrently. `undefined`: too many checks are waiting.
+ * By password: the user's hashes of it, or else a new hash. Hashes are salted, so a password can have
+ * several: version 0.2.0 stored one each time it was added, and two nodes may add it concurrently.
+ * `undefined`: too many checks are waiting.
  */
 async function findHashes(
   rules: readonly string[],

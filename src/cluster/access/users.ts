@@ -1,6 +1,6 @@
 /**
- * Changes of users. The node that a client asks checks the rules and hashes the passwords, so that no password travels further or gets
- * into a log. The system group decides.
+ * Changes of users. The node that a client asks checks the rules and hashes the passwords, so that no
+ * password travels further or gets into a log. The system group decides.
  */
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ChangeUser, ClientResponse, CreateToken, ErrorResponse } from "../../../protocol/messages.ts";

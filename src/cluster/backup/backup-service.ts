@@ -1,4 +1,7 @@
-/** Serves the data of a backup. Any node takes the requests and passes them on, so a client needs only one address. */
+/**
+ * Serves the data of a backup. Any node takes the requests and passes them on, so a client needs only one
+ * address.
+ */
 
 import { encodeObject } from "../../../protocol/cbor-object.ts";
 import {
@@ -89,7 +92,9 @@ export class BackupService {
     network.forward(leader, { ...request, forwarded: true }, { reply: relay }, 0);
   }
 
-  /** After a linearizable read, the replica has applied every write that was acknowledged before the request. */
+  /**
+   * After a linearizable read, the replica has applied every write that was acknowledged before the request.
+   */
   #open(replica: Replica, request: OpenBackup, reply: Reply): void {
     const { clock } = this.#deps;
     const confirmed = (_id: number, response: ClientResponse): void => {
@@ -149,7 +154,10 @@ export class BackupService {
   }
 }
 
-/** Concurrent writes can give a key more siblings than a response holds. A long record is the first of its page. */
+/**
+ * Concurrent writes can give a key more siblings than a response holds. A long record is the first of its
+ * page.
+ */
 function withinFrame(response: ClientResponse): ClientResponse {
   const first = response.kind === "entries" ? response.entries[0] : undefined;
   if (first === undefined || first.key.length + first.value.length < RECORD_BYTES_MAX) return response;

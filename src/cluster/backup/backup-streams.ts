@@ -46,7 +46,10 @@ const GONE = errorResponse(
 );
 const TOO_MANY = errorResponse("OVERLOADED", `this node keeps ${STREAMS_MAX} snapshots for backups already`);
 
-/** The snapshots that backups read from this node. A client pulls part by part, so each takes the memory of one part. */
+/**
+ * The snapshots that backups read from this node. A client pulls part by part, so each takes the memory of
+ * one part.
+ */
 export class BackupStreams {
   readonly #deps: BackupStreamsDependencies;
   readonly #streams = new Map<number, Stream>();

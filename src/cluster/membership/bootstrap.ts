@@ -17,7 +17,10 @@ export interface BootstrapDependencies {
 export interface BootstrapState {
   /** The incarnations of the other initial members that this node has admitted. */
   readonly incarnations: Readonly<Record<string, string>>;
-  /** From their last hellos: after a restart, a leader must bootstrap the cluster even if a member is down. Missing before 0.3.0. */
+  /**
+   * From their last hellos: after a restart, a leader must bootstrap the cluster even if a member is down.
+   * Missing before 0.3.0.
+   */
   readonly offers?: Readonly<Record<string, Offer>> | undefined;
   /** Every other initial member has recorded the incarnation of this node. */
   readonly isRecordedByAll: boolean;
@@ -28,12 +31,13 @@ export const NOTHING_RECORDED: BootstrapState = { incarnations: {}, isRecordedBy
 /**
  * Protects a new cluster until its system group has agreed on the data directory of each node.
  *
- * An initial member may lose its disk in this phase and return with an empty one under the same name. It has then forgotten its votes and
- * the entries that it acknowledged. Two nodes that never met its old self can't tell it from a new node. They could form a majority with
- * it, and lose an acknowledged entry.
+ * An initial member may lose its disk in this phase and return with an empty one under the same name. It has
+ * then forgotten its votes and the entries that it acknowledged. Two nodes that never met its old self can't
+ * tell it from a new node. They could form a majority with it, and lose an acknowledged entry.
  *
- * So an initial member neither votes nor acknowledges entries before every other one has durably recorded its incarnation. If it returns
- * with an empty disk after that, at least one other member that kept its disk refuses it.
+ * So an initial member neither votes nor acknowledges entries before every other one has durably recorded its
+ * incarnation. If it returns with an empty disk after that, at least one other member that kept its disk
+ * refuses it.
  */
 export class Bootstrap {
   readonly #deps: BootstrapDependencies;
@@ -68,7 +72,10 @@ export class Bootstrap {
     return this.#state.offers?.[node];
   }
 
-  /** Records the first incarnation of an initial member, and its latest offer. Returns `false` if the incarnation cannot be saved. */
+  /**
+   * Records the first incarnation of an initial member, and its latest offer. Returns `false` if the
+   * incarnation cannot be saved.
+   */
   record(node: NodeId, incarnation: string, offer: Offer): boolean {
     if (!this.#others.includes(node) || Bun.deepEquals(this.offerOf(node), offer)) return true;
     const state = {
@@ -88,7 +95,10 @@ export class Bootstrap {
     this.#saveIfComplete();
   }
 
-  /** To be called regularly until `mayTakePart`. Repeats a save that a full disk has refused, and logs the missing members once for each set. */
+  /**
+   * To be called regularly until `mayTakePart`. Repeats a save that a full disk has refused, and logs the
+   * missing members once for each set.
+   */
   maintain(): void {
     this.#saveIfComplete();
     const { missing } = this;

@@ -20,7 +20,10 @@ export function writeJson(fs: FileSystem, directory: string, name: string, conte
   fs.syncDirectorySync(directory);
 }
 
-/** Throws `StartError` if the file is damaged. `validate` runs before the checksum is compared, and may throw a more specific error. */
+/**
+ * Throws `StartError` if the file is damaged. `validate` runs before the checksum is compared, and may throw
+ * a more specific error.
+ */
 export function readJson<Content extends object>(
   fs: FileSystem,
   path: string,

@@ -75,7 +75,10 @@ export class Discovery {
     }, onFatal);
   }
 
-  /** A secured node gives its topology only to users and peers. So this node tries each seed as the address of every member. */
+  /**
+   * A secured node gives its topology only to users and peers. So this node tries each seed as the address of
+   * every member.
+   */
   #trySeeds(seeds: readonly string[]): void {
     const { membership } = this.#deps;
     for (const address of seeds) {

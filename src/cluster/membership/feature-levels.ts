@@ -8,8 +8,9 @@ import type { ClusterMetadata, Programs, SystemCommand } from "../system/cluster
 export type KnownPrograms = ReadonlyMap<NodeId, Program | undefined>;
 
 /**
- * The command that raises the level as far as all nodes support it, or notes which versions run now; `undefined`: neither is needed.
- * Both are commands that the first release can't read, so none is returned before every node supports them.
+ * The command that raises the level as far as all nodes support it, or notes which versions run now;
+ * `undefined`: neither is needed. Both are commands that the first release can't read, so none is returned
+ * before every node supports them.
  */
 export function levelCommand(metadata: ClusterMetadata, known: KnownPrograms): SystemCommand | undefined {
   const current = metadata.featureLevel.level;
@@ -27,7 +28,10 @@ export function levelCommand(metadata: ClusterMetadata, known: KnownPrograms): S
   return { kind: "notePrograms", programs: Object.fromEntries(news) };
 }
 
-/** The highest level that a node supports, and the nodes that keep the cluster below it; `null`: the cluster has it already. */
+/**
+ * The highest level that a node supports, and the nodes that keep the cluster below it; `null`: the cluster
+ * has it already.
+ */
 export function upgradeOf(
   metadata: ClusterMetadata,
   known: KnownPrograms,

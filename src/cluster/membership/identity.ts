@@ -1,7 +1,7 @@
 /**
- * Whose data a directory holds: `identity.json`, written when the directory is first used. It keeps a data directory from
- * being served under another name or in another cluster, and is what a node knows of its cluster before it has read its
- * logs: with it a restarted node needs to be told nothing.
+ * Whose data a directory holds: `identity.json`, written when the directory is first used. It keeps a data
+ * directory from being served under another name or in another cluster, and is what a node knows of its
+ * cluster before it has read its logs: with it a restarted node needs to be told nothing.
  */
 
 import { resolve } from "node:path";
@@ -31,8 +31,8 @@ import { readJson, writeJson } from "./checked-json.ts";
 import type { SavedMetadata } from "./membership.ts";
 
 /**
- * The format while the cluster is at feature level 1, and above it. The first release reads only the first one, so it refuses a data
- * directory whose logs it can't read.
+ * The format while the cluster is at feature level 1, and above it. The first release reads only the first
+ * one, so it refuses a data directory whose logs it can't read.
  */
 const FIRST_FORMAT = 2;
 const FORMAT = 3;
@@ -204,7 +204,10 @@ export interface FoundIdentity {
   readonly newSeeds: readonly string[];
 }
 
-/** What a data directory says about its node, for a start that is told nothing; `undefined` if the directory is new. */
+/**
+ * What a data directory says about its node, for a start that is told nothing; `undefined` if the directory
+ * is new.
+ */
 export function knownNodeIn(fs: FileSystem, directory: string): KnownNode | undefined {
   const identity = identityIn(fs, directory);
   if (identity === undefined) return undefined;
@@ -217,7 +220,10 @@ export function knownNodeIn(fs: FileSystem, directory: string): KnownNode | unde
   return { id, ...listens, address, labels: fact?.labels ?? {}, isDerived: true };
 }
 
-/** Reads the identity and checks it against the configuration. Returns a new one for a new directory. Writes nothing. */
+/**
+ * Reads the identity and checks it against the configuration. Returns a new one for a new directory. Writes
+ * nothing.
+ */
 export function readIdentity(
   env: Pick<Env, "fs" | "random">,
   config: NodeConfig,
@@ -281,7 +287,10 @@ function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
 /** A node as its data directory knows it. */
 export interface KnownNode extends LastStart {
   readonly id: NodeId;
-  /** Where it listens is derived from its address, because a version that did not save this has started it last. */
+  /**
+   * Where it listens is derived from its address, because a version that did not save this has started it
+   * last.
+   */
   readonly isDerived: boolean;
 }
 
@@ -345,7 +354,8 @@ function check(identity: Identity, config: NodeConfig): void {
       `Omit ${flags[key]}`,
     );
   }
-  // A node that joins learns this setting from the system log. `auto` may have given way to one group per shard.
+  // A node that joins learns this setting from the system log. `auto` may have given way to one group per
+  // shard.
   const knowsGroups = initialMembers.length > 0 || identity.metadata.version > 0;
   if (knowsGroups && config.groups !== undefined && config.groups !== (settings.groups ?? "auto")) {
     const layout = settings.groups === undefined ? "one group per shard" : `--groups ${settings.groups}`;

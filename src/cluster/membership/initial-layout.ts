@@ -13,8 +13,8 @@ export interface Offer extends Pick<ClusterSettings, "groups"> {
 type Layout = Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "start">;
 
 /**
- * `offers` has every initial member; `undefined` if an older version recorded it. A member that is too old for groups, or that was started
- * with `--shards` alone, gets what it expects: one group for each shard.
+ * `offers` has every initial member; `undefined` if an older version recorded it. A member that is too old
+ * for groups, or that was started with `--shards` alone, gets what it expects: one group for each shard.
  */
 export function initialLayout(
   settings: ClusterSettings,
@@ -34,7 +34,10 @@ export function offerIn({ program = FIRST_RELEASE, settings: { groups } }: PeerH
   return { program, ...(groups !== undefined && { groups }) };
 }
 
-/** Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so `--groups N` is never overruled. */
+/**
+ * Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so `--groups N` is
+ * never overruled.
+ */
 export function conflictOfGroups(own: PeerHello, other: PeerHello): string | undefined {
   if (own.clusterId !== "" || other.clusterId !== "") return undefined;
   const [fixed, second] = typeof own.settings.groups === "number" ? [own, other] : [other, own];

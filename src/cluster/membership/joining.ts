@@ -33,8 +33,9 @@ interface Credentials {
 }
 
 /**
- * Joins the cluster of the nodes at `seeds`, with a token if it has users. Tries again until the cluster admits this node. Resolves with `undefined` once `isOver`
- * returns true, and rejects with `StartError` if the cluster refuses the node for good.
+ * Joins the cluster of the nodes at `seeds`, with a token if it has users. Tries again until the cluster
+ * admits this node. Resolves with `undefined` once `isOver` returns true, and rejects with `StartError` if
+ * the cluster refuses the node for good.
  */
 export async function joinCluster(
   env: Pick<Env, "clock" | "random" | "transport" | "log">,
@@ -45,7 +46,8 @@ export async function joinCluster(
 ): Promise<JoinedCluster | undefined> {
   const hasCertificate = env.transport.certificate !== undefined;
   let logged = "";
-  // The token should not be seen on its way. Nodes without a certificate take no TLS, so the next attempt is as the transport was told.
+  // The token should not be seen on its way. Nodes without a certificate take no TLS, so the next attempt is
+  // as the transport was told.
   let isEncrypted = hasCertificate;
   while (!isOver()) {
     try {
@@ -164,8 +166,8 @@ async function demandsLogin(
 }
 
 /**
- * Resolves the host names of the seeds to all their addresses. One name may stand for all nodes, this one included. By name alone this
- * node might connect to itself each time.
+ * Resolves the host names of the seeds to all their addresses. One name may stand for all nodes, this one
+ * included. By name alone this node might connect to itself each time.
  */
 export async function resolveSeeds(
   transport: Pick<Transport, "resolve">,

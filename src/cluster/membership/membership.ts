@@ -63,14 +63,20 @@ export interface MembershipDependencies {
   /** This node included. Empty if it joined the cluster. */
   readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
   readonly bootstrap: Bootstrap;
-  /** Addresses from the command line. Each is used until the node announces another one, or the metadata changes its address. */
+  /**
+   * Addresses from the command line. Each is used until the node announces another one, or the metadata
+   * changes its address.
+   */
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
   readonly metadata: SavedMetadata;
   /** The nodes that a recovery without a majority has shut out. */
   readonly lost: readonly NodeId[];
-  /** From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do not keep. */
+  /**
+   * From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do
+   * not keep.
+   */
   readonly lease: { readonly leaseMs: number; readonly promiseMs: number };
   /** Chooses the first replicas of each group. */
   readonly place: (nodes: readonly PlacedNode[], settings: ClusterSettings) => readonly (readonly NodeId[])[];
@@ -84,16 +90,16 @@ export interface PlacedNode extends Pick<NodeFact, "address" | "labels"> {
   readonly id: NodeId;
 }
 
-/** Most alternative addresses of a node. */
+/** The maximum number of alternative addresses of a node. */
 const ALTERNATIVES_MAX = 4;
 
 /** From the hello of a node. */
 type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly program: Program };
 
 /**
- * The nodes of the cluster, and which connections may speak for them. The command line lists the initial members; later the metadata of the
- * system group do. They bind each name to a data directory. So a node that has lost its disk, and with it its votes and acknowledged
- * entries, can't return under its old name.
+ * The nodes of the cluster, and which connections may speak for them. The command line lists the initial
+ * members; later the metadata of the system group do. They bind each name to a data directory. So a node that
+ * has lost its disk, and with it its votes and acknowledged entries, can't return under its old name.
  */
 export class Membership {
   readonly #deps: MembershipDependencies;
@@ -104,7 +110,10 @@ export class Membership {
   readonly #refusals = new Map<NodeId, string>();
   /** Addresses that nodes announced, or that changed in the metadata. */
   readonly #movedTo = new Map<NodeId, string>();
-  /** Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the metadata does not have yet. */
+  /**
+   * Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the metadata
+   * does not have yet.
+   */
   readonly #alternatives = new Map<NodeId, readonly string[]>();
   /** Sorted by id; `undefined` after a change. */
   #knownNodes: readonly KnownNode[] | undefined;
@@ -131,20 +140,27 @@ export class Membership {
     this.#seen.set(deps.self, { incarnation, address, labels, program });
   }
 
-  /** The newest known metadata. After a restart the nodes come from the identity file, and may be newer than the shards. */
+  /**
+   * The newest known metadata. After a restart the nodes come from the identity file, and may be newer than
+   * the shards.
+   */
   get metadata(): ClusterMetadata {
     return this.#metadata;
   }
 
   /**
-   * The replicas of each shard. After a restart the node needs a majority to learn the committed ones. Until then it goes by the first
-   * voters in the identity file, so that it can show its shards and serve stale reads. Empty if the cluster is new to this node.
+   * The replicas of each shard. After a restart the node needs a majority to learn the committed ones. Until
+   * then it goes by the first voters in the identity file, so that it can show its shards and serve stale
+   * reads. Empty if the cluster is new to this node.
    */
   get replicaSets(): readonly ReplicaSet[] {
     return this.#metadata.shards.length > 0 ? this.#metadata.shards : this.#firstSets;
   }
 
-  /** The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters. Any member can redirect. */
+  /**
+   * The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters.
+   * Any member can redirect.
+   */
   contactsFor(shard: ShardId): readonly NodeId[] {
     return this.#metadata.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
   }
@@ -160,8 +176,8 @@ export class Membership {
   }
 
   /**
-   * The nodes to connect to, this one included: the members; removed nodes that still belong to a group, which may need their votes to
-   * remove them; and nodes that only others know yet.
+   * The nodes to connect to, this one included: the members; removed nodes that still belong to a group,
+   * which may need their votes to remove them; and nodes that only others know yet.
    */
   get connected(): readonly KnownNode[] {
     const known = this.#known.filter(
@@ -200,8 +216,8 @@ export class Membership {
   }
 
   /**
-   * Takes over a new address. An announced one counts before the metadata has it: the group may need a connection to this very node for a
-   * majority that can change the metadata.
+   * Takes over a new address. An announced one counts before the metadata has it: the group may need a
+   * connection to this very node for a majority that can change the metadata.
    */
   #moved(node: NodeId, address: string): void {
     const before = this.addressOf(node);
@@ -211,7 +227,10 @@ export class Membership {
     this.#knownNodes = undefined;
   }
 
-  /** A node that announces the address in the metadata is reached at the one from the command line, which may be a private route. */
+  /**
+   * A node that announces the address in the metadata is reached at the one from the command line, which may
+   * be a private route.
+   */
   #noteAnnounced(node: NodeId, address: string): void {
     const fact = this.#metadata.nodes[node];
     const isAsAgreed = fact?.address === address && !this.#movedTo.has(node);
@@ -238,8 +257,8 @@ export class Membership {
   }
 
   /**
-   * Takes over the nodes that another member knows. The leader of the system group may have joined while this node was down. Without its
-   * address this node would never receive the new metadata.
+   * Takes over the nodes that another member knows. The leader of the system group may have joined while this
+   * node was down. Without its address this node would never receive the new metadata.
    */
   hearOf(clusterId: string, nodes: readonly { readonly id: NodeId; readonly address: string }[]): void {
     if (this.#metadata.clusterId !== "" && clusterId !== this.#metadata.clusterId) return;
@@ -275,8 +294,9 @@ export class Membership {
   }
 
   /**
-   * The desired members of a group; `undefined` if the metadata does not say. In the system group all nodes that are no voters are learners.
-   * Removed nodes stay learners until they hold no shard: this is how they learn of their removal.
+   * The desired members of a group; `undefined` if the metadata does not say. In the system group all nodes
+   * that are no voters are learners. Removed nodes stay learners until they hold no shard: this is how they
+   * learn of their removal.
    */
   desiredMembers(group: GroupId): Members | undefined {
     const { shards, systemVoters } = this.#metadata;
@@ -308,7 +328,10 @@ export class Membership {
     return desiredVoters.filter((id) => nodes[id]?.state === "member");
   }
 
-  /** Takes over the metadata of the state machine, which is old while it replays its log. Returns whether there is any. */
+  /**
+   * Takes over the metadata of the state machine, which is old while it replays its log. Returns whether
+   * there is any.
+   */
   learn(metadata: ClusterMetadata): boolean {
     if (metadata.clusterId === "") return false;
     this.#appliedMetadata = metadata;
@@ -322,7 +345,8 @@ export class Membership {
       if (address === was || id === this.#deps.self) continue;
       // With --peers, a restored backup must not fall back to the addresses of its originals.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
-      // A node that has joined replays old metadata, which may not have a node yet, and then its former address.
+      // A node that has joined replays old metadata, which may not have a node yet, and then its former
+      // address.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
@@ -336,7 +360,10 @@ export class Membership {
     return true;
   }
 
-  /** `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier users are outdated. */
+  /**
+   * `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier
+   * users are outdated.
+   */
   get knowsUsers(): boolean {
     const { clusterId, nodes, version } = this.#metadata;
     return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
@@ -392,7 +419,10 @@ export class Membership {
     };
   }
 
-  /** What runs on the nodes that receive the log of the system group: members, and removed nodes that still hold shards. */
+  /**
+   * What runs on the nodes that receive the log of the system group: members, and removed nodes that still
+   * hold shards.
+   */
   get programs(): KnownPrograms {
     const { nodes, programs } = this.#metadata;
     return new Map(
@@ -403,8 +433,8 @@ export class Membership {
   }
 
   /**
-   * The command that raises the cluster's feature level or notes the programs of its nodes, if one is needed. The leader of the system
-   * group calls this when it has applied its whole log, and proposes the command.
+   * The command that raises the cluster's feature level or notes the programs of its nodes, if one is needed.
+   * The leader of the system group calls this when it has applied its whole log, and proposes the command.
    */
   levelCommand(): SystemCommand | undefined {
     const command = levelCommand(this.#metadata, this.programs);
@@ -441,7 +471,8 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // The first release stops with this message if the error is WRONG_CLUSTER. After other errors it would try again for ever.
+    // The first release stops with this message if the error is WRONG_CLUSTER. After other errors it would
+    // try again for ever.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -494,7 +525,9 @@ export class Membership {
     return undefined;
   }
 
-  /** Why a node that is not in the metadata can't connect. If it may belong to the cluster, it can try again. */
+  /**
+   * Why a node that is not in the metadata can't connect. If it may belong to the cluster, it can try again.
+   */
   refusalOf(hello: PeerHello): { readonly error: ErrorName; readonly message: string } {
     const { node, clusterId } = hello;
     const { self } = this.#deps;
@@ -515,8 +548,9 @@ export class Membership {
   }
 
   /**
-   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, runs on a copy of a member's
-   * directory, or so many members refuse it for its data or its cluster that the others are no majority.
+   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, runs on
+   * a copy of a member's directory, or so many members refuse it for its data or its cluster that the others
+   * are no majority.
    */
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
@@ -529,7 +563,10 @@ export class Membership {
     return length - this.#refusals.size > length / 2 ? undefined : `${by} refuses this node: ${message}`;
   }
 
-  /** The commands that complete the metadata with what this node knows from hellos. The leader of the system group proposes them. */
+  /**
+   * The commands that complete the metadata with what this node knows from hellos. The leader of the system
+   * group proposes them.
+   */
   missingMetadata(newClusterId: () => string): readonly SystemCommand[] {
     const { clusterId, nodes, incarnations } = this.#metadata;
     if (clusterId === "") return [this.#bootstrapCommand(newClusterId())];

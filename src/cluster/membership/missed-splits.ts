@@ -4,10 +4,12 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaSet } from "../system/cluster-metadata.ts";
 
 /**
- * A recovered replica may lack splits that the cluster metadata has recorded. This repeats the one with the highest shards, and returns
- * whether none is left. The replica must lead its group alone, and must have applied its old log.
+ * A recovered replica may lack splits that the cluster metadata has recorded. This repeats the one with the
+ * highest shards, and returns whether none is left. The replica must lead its group alone, and must have
+ * applied its old log.
  *
- * A child in `recovered` continues with the replica's data. The data of any other child is discarded, because it lives on elsewhere.
+ * A child in `recovered` continues with the replica's data. The data of any other child is discarded, because
+ * it lives on elsewhere.
  */
 export function repeatMissedSplits(
   replica: Replica,

@@ -11,7 +11,9 @@ const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const GROUP = groupId(1);
 const DONE = { kind: "boolean", value: true };
 
-/** n1, with a replica of the system group and of shard 0, whose members n1, n2 and n3 are known from entry 40. */
+/**
+ * n1, with a replica of the system group and of shard 0, whose members n1, n2 and n3 are known from entry 40.
+ */
 function setUp() {
   const events: string[] = [];
   const lost = new Set<NodeId>();

@@ -1,15 +1,17 @@
 /**
- * Brings back groups whose majority is lost for good. An operator decides that, with `cli recover`: the nodes themselves can't tell a lost
- * disk from a broken network.
+ * Brings back groups whose majority is lost for good. An operator decides that, with `cli recover`: the nodes
+ * themselves can't tell a lost disk from a broken network.
  *
- * 1. Every surviving node records the lost nodes on its disk, and refuses them from then on. A lost node may come back with its old disk,
- *    and could otherwise vote for, or lead, a group that has gone on without it.
- * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`), and repeats the splits that it missed.
+ * 1. Every surviving node records the lost nodes on its disk, and refuses them from then on. A lost node may
+ *    come back with its old disk, and could otherwise vote for, or lead, a group that has gone on without it.
+ * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`), and repeats
+ *    the splits that it missed.
  * 3. A shard of which no replica is left starts again, without its data, on the leader of the system group.
- * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingMetadata`), and placement gives the groups new
- *    members, as after any removal.
+ * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingMetadata`),
+ *    and placement gives the groups new members, as after any removal.
  *
- * A request has the group id of each shard to recover, whether a group begins there or not: the survivors may disagree about the ranges.
+ * A request has the group id of each shard to recover, whether a group begins there or not: the survivors may
+ * disagree about the ranges.
  *
  * Every step can be repeated, and a crash between two of them loses nothing.
  */
@@ -59,7 +61,10 @@ export class Recovery {
     this.#deps = deps;
   }
 
-  /** Begins a recovery. Returns what to call for its answer: that returns `undefined` until all groups have a committed configuration. */
+  /**
+   * Begins a recovery. Returns what to call for its answer: that returns `undefined` until all groups have a
+   * committed configuration.
+   */
   begin({ lost, groups }: Recover): () => ClientResponse | undefined {
     let refusal = this.#refusalOf(lost) ?? this.#shutOut(lost);
     for (const group of groups) if (!this.#isInside(group, groups)) refusal ??= this.#continueAlone(group);
@@ -76,7 +81,8 @@ export class Recovery {
       if (unrecorded.includes(group)) return this.#isRecorded(group);
       const replica = host.group(group);
       if (replica === undefined) return this.#isInside(group, groups);
-      // The metadata may have created it just now for a shard that starts again, or a split in its parent's log.
+      // The metadata may have created it just now for a shard that starts again, or a split in its parent's
+      // log.
       if (
         replica.members.voters.length === 0 ||
         isEmptyVoter(replica) ||
@@ -163,7 +169,8 @@ export class Recovery {
     }
     // The caller tries again while it waits for its answer.
     if (replica.appliedIndex === 0 && !this.#deps.storeRange(replica)) return undefined;
-    // The metadata may know a later change of members than this replica. The leader's reports only count if it is newer.
+    // The metadata may know a later change of members than this replica. The leader's reports only count if
+    // it is newer.
     const known =
       group === SYSTEM_GROUP ? 0 : (membership.metadata.shards[shardOfGroup(group)]?.current.index ?? 0);
     if (!replica.continueAlone(logIndex(known))) {

@@ -1,11 +1,13 @@
 /**
- * Detects outdated copies of a data directory, also while the original is down. Each start appends a random run id to `starts.json`, and
- * the hello carries the latest ids. A node saves the last start that it has seen of each peer. A directory that lacks this start was
- * copied before it, so it may have forgotten votes and acknowledged writes.
+ * Detects outdated copies of a data directory, also while the original is down. Each start appends a random
+ * run id to `starts.json`, and the hello carries the latest ids. A node saves the last start that it has seen
+ * of each peer. A directory that lacks this start was copied before it, so it may have forgotten votes and
+ * acknowledged writes.
  *
- * A copy made since the original's last start looks like a directory that was moved. `peers/duplicates.ts` refuses it while the original
- * is connected. Once admitted, the copy may vote and acknowledge writes, so only an operator can readmit the original: `--supersede-start`
- * advances its count beyond the range that peers can check.
+ * A copy made since the original's last start looks like a directory that was moved. `peers/duplicates.ts`
+ * refuses it while the original is connected. Once admitted, the copy may vote and acknowledge writes, so
+ * only an operator can readmit the original: `--supersede-start` advances its count beyond the range that
+ * peers can check.
  */
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { PeerHello, Starts } from "../../../protocol/peer/peer-messages.ts";
@@ -39,7 +41,10 @@ export class StartHistory {
   readonly #directory: string;
   #stored: StoredHistory = { format: FORMAT, own: { count: 0, runIds: [] }, peers: [] };
 
-  /** Records this start. Throws `StartError` if the file is damaged. Like the methods, it throws `FileError` if the disk fails. */
+  /**
+   * Records this start. Throws `StartError` if the file is damaged. Like the methods, it throws `FileError`
+   * if the disk fails.
+   */
   constructor(env: Pick<Env, "fs" | "log">, directory: string, runId: string, supersededStart?: number) {
     this.#env = env;
     this.#directory = directory;
@@ -57,7 +62,10 @@ export class StartHistory {
     return this.#stored.own;
   }
 
-  /** The next start will not count. Otherwise a supervisor could restart a copy until its history is too long to check. */
+  /**
+   * The next start will not count. Otherwise a supervisor could restart a copy until its history is too long
+   * to check.
+   */
   markRefused(): void {
     this.#save({ wasRefused: true });
   }
@@ -68,7 +76,8 @@ export class StartHistory {
     const missing = this.missingStart(hello);
     if (missing === undefined || starts!.count - missing >= RUN_IDS_MAX) return undefined;
     return {
-      // Directories that have diverged refuse each other. This error stops only the node that a majority refuses.
+      // Directories that have diverged refuse each other. This error stops only the node that a majority
+      // refuses.
       error: "WRONG_CLUSTER",
       message:
         `${node} at ${address} runs on an outdated copy of its data directory, unless the refusing node runs on a backup: ` +

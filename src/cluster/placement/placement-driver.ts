@@ -1,9 +1,11 @@
 /**
- * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the metadata changes, and once a second, it
- * compares the desired replicas with the plan (`placement/plan.ts`), and proposes changes. The leaders of the shards carry them out.
+ * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the metadata
+ * changes, and once a second, it compares the desired replicas with the plan (`placement/plan.ts`), and
+ * proposes changes. The leaders of the shards carry them out.
  *
- * All state that matters is in the metadata, so another node can continue at any moment. The state here only avoids work: repeated proposals
- * before the first one is applied, more bytes per second than the limit, and planning again while the nodes stay the same.
+ * All state that matters is in the metadata, so another node can continue at any moment. The state here only
+ * avoids work: repeated proposals before the first one is applied, more bytes per second than the limit, and
+ * planning again while the nodes stay the same.
  */
 import type { NodeId } from "../../../protocol/ids.ts";
 import { ledBy, preferredLeaders } from "../../placement/leaders.ts";
@@ -32,7 +34,10 @@ export interface PlacementInput extends PlacementView {
   /** Grows with every change of the metadata. The health of nodes is not part of it. */
   readonly version: number;
   readonly shards: readonly PlacementInputGroup[];
-  /** Automatic splits are due. Moves for balance wait for them, because smaller groups need fewer bytes to be copied. */
+  /**
+   * Automatic splits are due. Moves for balance wait for them, because smaller groups need fewer bytes to be
+   * copied.
+   */
   readonly isSplitting?: boolean;
   /** The desired voters of the system group, and its current members. */
   readonly systemVoters: readonly NodeId[];
@@ -64,9 +69,12 @@ interface Proposal extends VoterChange {
 
 /** A proposal that is not applied after this long is repeated. */
 const PROPOSAL_MS = 5000;
-/** Most leaders to change in one turn, so that clients get few redirects at a time. */
+/** The maximum number of leaders to change in one tick, so that clients get few redirects at a time. */
 const LEADERS_MAX = 16;
-/** Moves for balance wait this long for the next split. A member with a full disk prevents splits, and may need those moves. */
+/**
+ * Moves for balance wait this long for the next split. A member with a full disk prevents splits, and may
+ * need those moves.
+ */
 const SPLIT_WAIT_MS = 30_000;
 
 export class PlacementDriver {
@@ -140,7 +148,8 @@ export class PlacementDriver {
       const { version, desiredVoters, bytes } = view.shards[shard]!;
       this.#budgetBytes -= move.bytes;
       if (move.reason === "stop") {
-        // The abandoned copy of a large group must not delay the next move for as long as it would have taken.
+        // The abandoned copy of a large group must not delay the next move for as long as it would have
+        // taken.
         if (this.#budgetBytes < 0) this.#budgetBytes = Math.min(0, this.#budgetBytes + bytes);
         this.#deps.onWithdrawn(move);
       }
@@ -149,8 +158,8 @@ export class PlacementDriver {
   }
 
   /**
-   * The first desired voter is the preferred leader. Leaders are balanced once all replicas are where they belong. Only a node that is
-   * leaving or lost gives up its leaderships before that.
+   * The first desired voter is the preferred leader. Leaders are balanced once all replicas are where they
+   * belong. Only a node that is leaving or lost gives up its leaderships before that.
    */
   #moveLeaders(view: PlacementInput, moved: ReadonlySet<number>): readonly VoterChange[] {
     const { nodes, shards } = view;
@@ -179,8 +188,8 @@ export class PlacementDriver {
   }
 
   /**
-   * Changes the voters of the system group, one change at a time. A change is withdrawn if it needs a node that is down: a new voter, or
-   * the majority of the new set. Returns whether a change is in progress.
+   * Changes the voters of the system group, one change at a time. A change is withdrawn if it needs a node
+   * that is down: a new voter, or the majority of the new set. Returns whether a change is in progress.
    */
   #moveVotes({ systemVoters: desiredVoters, systemMembers, nodes }: PlacementInput): boolean {
     const { voters, outgoing } = systemMembers;

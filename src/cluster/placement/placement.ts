@@ -229,7 +229,10 @@ export function placementInput(
   };
 }
 
-/** Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is lost or leaving. Both do if nodes are missing. */
+/**
+ * Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is
+ * lost or leaving. Both do if nodes are missing.
+ */
 function withReplacements(
   nodes: readonly PlanNode[],
   facts: ClusterMetadata["nodes"],

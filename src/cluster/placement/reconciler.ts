@@ -40,9 +40,9 @@ export interface ReconcilerDependencies {
 }
 
 /**
- * The reconcile loop of one node. It compares the cluster's desired state, the metadata of the system group, with the current state of this
- * node, and closes the gap: connections, replicas, members of the groups that it leads. Then it reports the current state to the leader
- * of the system group.
+ * The reconcile loop of one node. It compares the cluster's desired state, the metadata of the system group,
+ * with the current state of this node, and closes the gap: connections, replicas, members of the groups that
+ * it leads. Then it reports the current state to the leader of the system group.
  */
 export class Reconciler {
   readonly #deps: ReconcilerDependencies;
@@ -69,7 +69,8 @@ export class Reconciler {
       this.#proposeRequirements();
     }
     if (membership.metadata.clusterId === "") {
-      // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a majority.
+      // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a
+      // majority.
       if (host.systemReplica.isLeader && !this.#ledSystemGroup) this.#proposeMissingMetadata();
       this.#ledSystemGroup = host.systemReplica.isLeader;
       return;
@@ -81,7 +82,9 @@ export class Reconciler {
     else if (leader !== undefined) peers.report(leader, reports);
   }
 
-  /** Runs about once a second: repeats what may have failed, and follows changes that are not in the metadata. */
+  /**
+   * Runs about once a second: repeats what may have failed, and follows changes that are not in the metadata.
+   */
   maintain(): void {
     const { bootstrap, discovery, host, identityFile, keyspaces, membership, placement } = this.#deps;
     if (!membership.mayTakePart) bootstrap.maintain();
@@ -103,7 +106,8 @@ export class Reconciler {
     this.#followed = membership.appliedMetadata;
     directory.update(membership);
     peers.membersChanged();
-    // Gossip also watches removed nodes that still hold data: placement must know whether they can pass it on.
+    // Gossip also watches removed nodes that still hold data: placement must know whether they can pass it
+    // on.
     gossip.membersChanged(membership.connected.map(({ id }) => id));
     replicas.follow();
   }
@@ -114,7 +118,8 @@ export class Reconciler {
   }
 
   /**
-   * Older nodes can't read the command that raises the feature level. So the leader first applies its whole log, which may admit one.
+   * Older nodes can't read the command that raises the feature level. So the leader first applies its whole
+   * log, which may admit one.
    */
   #proposeLevel(): void {
     const { host, membership } = this.#deps;

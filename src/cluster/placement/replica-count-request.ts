@@ -9,7 +9,10 @@ import { type ClusterMetadata, currentSettings, faultOf, groupsOf } from "../sys
 import type { Proposal } from "../system/system-requests.ts";
 import { splitChoice } from "./split-policy.ts";
 
-/** Decides on an operator's request for another number of replicas. The response does not wait for placement to add or remove them. */
+/**
+ * Decides on an operator's request for another number of replicas. The response does not wait for placement
+ * to add or remove them.
+ */
 export function decideReplicaCount(
   membership: Pick<Membership, "metadata">,
   { replicas, dryRun }: SetReplicas,

@@ -22,12 +22,18 @@ export interface SplitDriverDependencies {
   readonly propose: (command: SystemCommand) => void;
 }
 
-/** Splits must be due for this long before the first one starts: a node that has just joined may replace one that has just failed. */
+/**
+ * Splits must be due for this long before the first one starts: a node that has just joined may replace one
+ * that has just failed.
+ */
 export const SETTLE_MS = 3000;
 /** An automatic request expires after this long, and is repeated if the split is still due. */
 const REQUEST_MS = 10_000;
 
-/** Requests the splits that `splitChoice` calls for, and withdraws requests that are outdated. Runs on the leader of the system group. */
+/**
+ * Requests the splits that `splitChoice` calls for, and withdraws requests that are outdated. Runs on the
+ * leader of the system group.
+ */
 export class SplitDriver {
   readonly #deps: SplitDriverDependencies;
   #dueSinceMs: number | undefined;

@@ -1,4 +1,7 @@
-/** Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits only when it has grown. */
+/**
+ * Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits
+ * only when it has grown.
+ */
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { withoutReplaced } from "../../health/replacements.ts";

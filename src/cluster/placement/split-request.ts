@@ -17,7 +17,9 @@ export interface SplitRequestDependencies {
 
 const DONE: ClientResponse = { kind: "boolean", value: true };
 
-/** Decides on an operator's request to split a group. The response waits until the metadata has both groups. */
+/**
+ * Decides on an operator's request to split a group. The response waits until the metadata has both groups.
+ */
 export function decideSplit(
   { membership, isResponsive, deadlineMs }: SplitRequestDependencies,
   { at, isForced }: SplitGroup,

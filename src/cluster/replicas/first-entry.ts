@@ -3,8 +3,8 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicasDependencies } from "./replica-factory.ts";
 
 /**
- * A group that a recovery restarts empty has a log from index 1. Compacting that entry makes later members start from a snapshot, so they
- * never replay writes to shards that the group has given up.
+ * A group that a recovery restarts empty has a log from index 1. Compacting that entry makes later members
+ * start from a snapshot, so they never replay writes to shards that the group has given up.
  */
 export function compactFirstEntry(
   { engine, host, logStore, fail }: Pick<ReplicasDependencies, "engine" | "host" | "logStore" | "fail">,

@@ -31,10 +31,12 @@ export class GroupReports {
   }
 
   /**
-   * The members, ranges and pins of the groups that this node leads, where the metadata differs. A report that was lost is repeated after a while.
+   * The members, ranges and pins of the groups that this node leads, where the metadata differs. A report
+   * that was lost is repeated after a while.
    *
-   * Unchanged members are reported once per term, after some time. A change that was never committed may have left a replica on a node
-   * that takes itself for a member. Only a report of a newer term tells that node that it never became one.
+   * Unchanged members are reported once per term, after some time. A change that was never committed may have
+   * left a replica on a node that takes itself for a member. Only a report of a newer term tells that node
+   * that it never became one.
    */
   take(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;

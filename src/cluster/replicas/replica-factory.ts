@@ -54,11 +54,11 @@ export interface ReplicasDependencies {
   readonly initialMembers: readonly NodeId[];
   readonly timings: NodeTimings;
   readonly replication: ReplicationLimits;
-  /** Most writes, and most reads, of one group that may wait. */
+  /** The maximum number of writes, and of reads, of one group that may wait. */
   readonly waitingRequestsMax: number;
   readonly snapshots: SnapshotSizes;
   readonly feedSizes: FeedSizes;
-  /** Most bytes of snapshots that this node sends in a second. */
+  /** The maximum number of bytes of snapshots that this node sends in a second. */
   readonly sendBytesPerSecond: number;
   /** Leases need it. */
   readonly pauses: PauseDetector | undefined;

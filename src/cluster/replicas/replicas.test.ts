@@ -33,7 +33,10 @@ const [N1, N2, N3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const G1 = groupId(1);
 const NO_LEADERLESS_DATA = { hasMerged: () => true, isSynced: () => true, prepareShard: () => true };
 
-/** n1, whose metadata is these, has a replica of shard 0 that its group can do without, or not. Whether it destroys it. */
+/**
+ * n1, whose metadata is these, has a replica of shard 0 that its group can do without, or not. Whether it
+ * destroys it.
+ */
 function destroys(
   desiredVoters: readonly NodeId[],
   current: Partial<CommittedMembers>,
@@ -118,8 +121,9 @@ test("an initial voter that has begun to erase a shard's leaderless records wait
 });
 
 /**
- * n1 gets a replica of shard 0, and with it an entry of term 3 that says that n1, n2 and n3 vote; then n2 asks for its vote
- * with just that entry. Whether it gets it. `dropped`: n1 had a replica before, with a second entry of term 3.
+ * n1 gets a replica of shard 0, and with it an entry of term 3 that says that n1, n2 and n3 vote; then n2
+ * asks for its vote with just that entry. Whether it gets it. `dropped`: n1 had a replica before, with a
+ * second entry of term 3.
  */
 async function votesFor(dropped: boolean): Promise<boolean> {
   const disk = new MemoryFileSystem();

@@ -28,18 +28,19 @@ import { GroupReports } from "./group-reports.ts";
 import { ReplicaFactory, type ReplicasDependencies } from "./replica-factory.ts";
 
 /**
- * The log of a new group with several shards begins after this entry. So a later member always starts from a snapshot, and never replays
- * writes to shards that the group has given up.
+ * The log of a new group with several shards begins after this entry. So a later member always starts from a
+ * snapshot, and never replays writes to shards that the group has given up.
  */
 const LOG_ORIGIN: LogFloor = { index: logIndex(1), term: term(1) };
 
 /**
- * The replicas on this node: one of the system group, and those of the groups that the metadata assigns to this node. A replica is created as
- * soon as the metadata names this node and no other replica here has its shards. It is destroyed when the metadata no longer names this node,
- * and a committed entry has removed the node from the group. Until then the group may need its vote or its data.
+ * The replicas on this node: one of the system group, and those of the groups that the metadata assigns to
+ * this node. A replica is created as soon as the metadata names this node and no other replica here has its
+ * shards. It is destroyed when the metadata no longer names this node, and a committed entry has removed the
+ * node from the group. Until then the group may need its vote or its data.
  *
- * The replicas of a new cluster know the initial members of their groups, and a split passes its members on. A later replica starts empty,
- * and gets everything from its leader.
+ * The replicas of a new cluster know the initial members of their groups, and a split passes its members on.
+ * A later replica starts empty, and gets everything from its leader.
  */
 export class Replicas {
   readonly reports: GroupReports;
@@ -49,7 +50,10 @@ export class Replicas {
   /** Shards without a replica whose leaderless records are deleted; `false`: that has begun. */
   readonly #erased = new Map<ShardId, boolean>();
   readonly #isRangeStored = new WeakMap<Replica, boolean>();
-  /** The splits on this node since its start: all, those before the last flush of the engine began, and those that are flushed. */
+  /**
+   * The splits on this node since its start: all, those before the last flush of the engine began, and those
+   * that are flushed.
+   */
   readonly #splits = { applied: 0, flushing: 0, flushed: 0 };
 
   constructor(deps: ReplicasDependencies) {
@@ -66,7 +70,10 @@ export class Replicas {
     return this.#factory.readings;
   }
 
-  /** Recovers the replicas on disk. The log or the engine knows every replica that may have voted or acknowledged an entry. */
+  /**
+   * Recovers the replicas on disk. The log or the engine knows every replica that may have voted or
+   * acknowledged an entry.
+   */
   recover(): void {
     const { host, logStore, membership, engine, initialMembers } = this.#deps;
     const voters = firstVoters(initialMembers);
@@ -105,8 +112,8 @@ export class Replicas {
   }
 
   /**
-   * Starts to store the range of an empty replica, and returns whether it is durable. Without it, `recover` would take a log for that of
-   * the initial group.
+   * Starts to store the range of an empty replica, and returns whether it is durable. Without it, `recover`
+   * would take a log for that of the initial group.
    */
   storeRange(replica: Replica): boolean {
     if (replica.group === SYSTEM_GROUP || this.#isInitialRange(replica.shards)) return true;
@@ -139,15 +146,19 @@ export class Replicas {
   }
 
   /**
-   * The leader of the system group sets the deadline by its own time, and withdraws the request afterwards. This check covers the case that
-   * it cannot. While the clocks disagree, this node's time says nothing about that deadline, so only the withdrawal counts.
+   * The leader of the system group sets the deadline by its own time, and withdraws the request afterwards.
+   * This check covers the case that it cannot. While the clocks disagree, this node's time says nothing about
+   * that deadline, so only the withdrawal counts.
    */
   #hasExpired({ deadlineMs }: RequestedSplit): boolean {
     const { clock } = this.#deps;
     return clock.wallMs() >= deadlineMs && !clock.isDisputed;
   }
 
-  /** Until the engine has stored a split, a restart replays it from the parent's log. So neither replica may be removed before. */
+  /**
+   * Until the engine has stored a split, a restart replays it from the parent's log. So neither replica may
+   * be removed before.
+   */
   #areSplitsFlushed(): boolean {
     const splits = this.#splits;
     const { applied } = splits;
@@ -171,9 +182,10 @@ export class Replicas {
   }
 
   /**
-   * Whether no leaderless data of an earlier replica is left. The first replica of an initial voter keeps what it has, because other nodes
-   * may count on its records: the node has skipped a split, or has restarted before its group logged anything. But a deletion that has
-   * begun must be awaited, because the shard refuses leaderless requests until then.
+   * Whether no leaderless data of an earlier replica is left. The first replica of an initial voter keeps
+   * what it has, because other nodes may count on its records: the node has skipped a split, or has restarted
+   * before its group logged anything. But a deletion that has begun must be awaited, because the shard
+   * refuses leaderless requests until then.
    */
   #mayHold(set: NewGroup): boolean {
     if (!this.#isFirstOfVoter(set)) return this.#eraseLeaderless(set.shards);
@@ -191,7 +203,10 @@ export class Replicas {
     return shards.every((shard) => this.#erased.get(shard));
   }
 
-  /** Whether this node is an initial voter of the group, and has destroyed no replica of it. A later one would lack what the first one knew. */
+  /**
+   * Whether this node is an initial voter of the group, and has destroyed no replica of it. A later one would
+   * lack what the first one knew.
+   */
   #isFirstOfVoter({ shards, initialVoters }: NewGroup): boolean {
     const { logStore, self } = this.#deps;
     return initialVoters.includes(self) && logStore.group(groupOfShard(shards.first)).floor === NO_FLOOR;
@@ -219,7 +234,8 @@ export class Replicas {
     const { shards } = machine.data;
     const group = groupOfShard(shards.first);
     const { floor } = logStore.group(group);
-    // A voter that skipped a split lacks the group's initial state. It may vote, but with this floor it cannot campaign.
+    // A voter that skipped a split lacks the group's initial state. It may vote, but with this floor it
+    // cannot campaign.
     const needsFloor = floor.index === 0 && !this.#isInitialRange(shards);
     const replica = this.#factory.build(group, machine, meta, needsFloor ? LOG_ORIGIN : floor);
     for (const shard of shardsIn(shards)) this.#erased.delete(shard);

@@ -47,8 +47,8 @@ export function listedMembers({
 }
 
 /**
- * Asks the other live members for their status, and replies when all have answered or the deadline has passed. The id of each request
- * is the member's index in the list.
+ * Asks the other live members for their status, and replies when all have answered or the deadline has
+ * passed. The id of each request is the member's index in the list.
  */
 export class StatusCollector implements ReplySink {
   readonly #members: readonly ClusterMember[];
@@ -128,7 +128,8 @@ export class StatusCollector implements ReplySink {
     if (this.#answered) return;
     this.#answered = true;
     this.#timer.cancel();
-    // The members disconnect a removed node before it exits. It would then report their shards as unavailable, from outdated replicas.
+    // The members disconnect a removed node before it exits. It would then report their shards as
+    // unavailable, from outdated replicas.
     const isSilent = ({ state }: ClusterMember, index: number): boolean =>
       !isGone(state) && this.#statuses[index] === undefined;
     if (this.#isRemoved && this.#members.some(isSilent)) {

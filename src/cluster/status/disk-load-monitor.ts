@@ -19,7 +19,10 @@ interface Sample {
   readonly heldMs: number;
 }
 
-/** Turns the counters of disk reads and of held writes into figures for the last minute, so that a single status shows a lasting load. */
+/**
+ * Turns the counters of disk reads and of held writes into figures for the last minute, so that a single
+ * status shows a lasting load.
+ */
 export class DiskLoadMonitor {
   readonly reads: ReadCounts;
   readonly #pacer: Pick<WritePacer, "heldMs">;
@@ -48,7 +51,8 @@ export class DiskLoadMonitor {
     const first = this.#samples[0]!;
     const last = this.#sample(nowMs);
     const gain = (total: keyof Sample): number => last[total] - first[total];
-    // The time before the start counts as idle, or a short burst on a new node would look like a lasting load.
+    // The time before the start counts as idle, or a short burst on a new node would look like a lasting
+    // load.
     const spanMs = Math.max(WINDOW_MS, gain("atMs"));
     return {
       readsInFlight: this.reads.inFlight,

@@ -1,4 +1,7 @@
-/** Tells the operator of a node that joins whether the cluster will split, whether the node gets replicas, and why. */
+/**
+ * Tells the operator of a node that joins whether the cluster will split, whether the node gets replicas, and
+ * why.
+ */
 
 import type { NodeId } from "../../../protocol/ids.ts";
 import {

@@ -21,12 +21,18 @@ interface Size {
   readonly bytes: number;
 }
 
-/** A pass over all shards runs in slices of this length. A status does the first one, and later statuses show the results of the others. */
+/**
+ * A pass over all shards runs in slices of this length. A status does the first one, and later statuses show
+ * the results of the others.
+ */
 const SLICE_MS = 4;
 const PAUSE_MS = 12;
 const REFUSING_MS = 60_000;
 
-/** Measures the keyspaces of the groups that this node leads: by counters where they exist, and otherwise by the engine's estimates. */
+/**
+ * Measures the keyspaces of the groups that this node leads: by counters where they exist, and otherwise by
+ * the engine's estimates.
+ */
 export class KeyspaceMeter {
   readonly #deps: KeyspaceMeterDependencies;
   readonly #evicted = new Map<KeyspaceId | undefined, number>();

@@ -22,14 +22,18 @@ export interface ReadinessDependencies {
   readonly waitsFor: () => string | undefined;
 }
 
-/** A replica counts as caught up for this many election timeouts after it last was, so that a failover does not make nodes unready. */
+/**
+ * A replica counts as caught up for this many election timeouts after it last was, so that a failover does
+ * not make nodes unready.
+ */
 const GRACE_ELECTIONS = 10;
 /** Several intervals of `observe`. */
 const GRACE_MS_MIN = 3_000;
 
 /**
- * Decides whether the cluster can rely on this node for its majorities, so that another node may be stopped. Learners do not count: a
- * node stays ready while shards move to it. The check sends no messages and wakes no quiescent group.
+ * Decides whether the cluster can rely on this node for its majorities, so that another node may be stopped.
+ * Learners do not count: a node stays ready while shards move to it. The check sends no messages and wakes no
+ * quiescent group.
  */
 export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
@@ -42,7 +46,9 @@ export class ReadinessCheck {
     this.#deps = deps;
   }
 
-  /** To be called about once a second, because a group that wakes up does not know how long it was quiescent. */
+  /**
+   * To be called about once a second, because a group that wakes up does not know how long it was quiescent.
+   */
   observe(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const shard of this.#deps.host.replicas) this.#observe(shard, nowMs);

@@ -3,7 +3,10 @@ import { nodeId } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
 import { type GroupView, redundancyOf } from "./redundancy.ts";
 
-/** A group whose first voter leads. `behind`: how many entries each of the others is behind; `undefined`: it is down. */
+/**
+ * A group whose first voter leads. `behind`: how many entries each of the others is behind; `undefined`: it
+ * is down.
+ */
 function group(voters: number, behind: readonly (number | undefined)[], outgoing: string[] = []): GroupView {
   const ids = Array.from({ length: voters }, (_, at) => nodeId(`n${at + 1}`));
   const view: ShardStatus = {

@@ -17,8 +17,8 @@ export interface GroupView {
 const LAG_ENTRIES_MAX = 1000;
 
 /**
- * `shards`: by shard; the shards of a group share one object. `system`: the system group, which has a number of voters of its own.
- * `full`: the nodes whose disks are full, so that their replicas take no writes.
+ * `shards`: by shard; the shards of a group share one object. `system`: the system group, which has a number
+ * of voters of its own. `full`: the nodes whose disks are full, so that their replicas take no writes.
  */
 export function redundancyOf(
   replicas: number,

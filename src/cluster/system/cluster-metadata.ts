@@ -1,9 +1,10 @@
 /**
- * The metadata that the system group agrees on: the cluster's id and settings, its nodes, and the replicas of each shard. Every node has
- * them. They hold the desired replicas. The leaders of the shards create these, and report the current ones back.
+ * The metadata that the system group agrees on: the cluster's id and settings, its nodes, and the replicas of
+ * each shard. Every node has them. They hold the desired replicas. The leaders of the shards create these,
+ * and report the current ones back.
  *
- * `version` grows by one with every change. All limits are checked here and depend on the metadata alone, so every node accepts and refuses
- * the same commands.
+ * `version` grows by one with every change. All limits are checked here and depend on the metadata alone, so
+ * every node accepts and refuses the same commands.
  */
 
 import type { FunctionChange } from "../../../protocol/client/function-libraries.ts";
@@ -35,8 +36,8 @@ import { faultOfRestore, type RestorableMetadata, type RestoreCommand } from "./
 import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
 
 /**
- * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and once it has no replicas the
- * others disconnect. Its name is never used again.
+ * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and
+ * once it has no replicas the others disconnect. Its name is never used again.
  */
 export type NodeState = "member" | "draining" | "removed";
 
@@ -55,7 +56,10 @@ export interface NodeFact {
 export interface RequestedSplit extends SplitRequest {
   /** `false`: an operator asked for it. */
   readonly isAutomatic: boolean;
-  /** No attempt starts after this time, in milliseconds since the epoch, even if a leader has missed the withdrawal. */
+  /**
+   * No attempt starts after this time, in milliseconds since the epoch, even if a leader has missed the
+   * withdrawal.
+   */
   readonly deadlineMs: number;
 }
 
@@ -71,11 +75,14 @@ export interface ReplicaSet {
   /** The voters that the group should have. The first one should lead it. */
   readonly desiredVoters: readonly NodeId[];
   /**
-   * The learners that operators asked for. One that is also among the desired voters had to take over a vote, because no other node
-   * could. It becomes a learner again when another node can vote.
+   * The learners that operators asked for. One that is also among the desired voters had to take over a vote,
+   * because no other node could. It becomes a learner again when another node can vote.
    */
   readonly desiredLearners: readonly NodeId[];
-  /** The nodes in both lists that an operator promoted. Once such a node is a voter, it leaves `desiredLearners`. */
+  /**
+   * The nodes in both lists that an operator promoted. Once such a node is a voter, it leaves
+   * `desiredLearners`.
+   */
   readonly promoted: readonly NodeId[];
   /** The version of the metadata at the last change of the desired replicas. */
   readonly version: number;
@@ -87,7 +94,10 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly version: number;
   /** Hexadecimal; empty until the cluster is bootstrapped. */
   readonly clusterId: string;
-  /** The settings at the cluster's creation. They never change, because nodes compare them when they connect. See `currentSettings`. */
+  /**
+   * The settings at the cluster's creation. They never change, because nodes compare them when they connect.
+   * See `currentSettings`.
+   */
   readonly settings: ClusterSettings;
   /** The number of voters that each group should have, once an operator has changed it. */
   readonly replicas?: number;
@@ -103,7 +113,10 @@ export interface ClusterMetadata extends RestorableMetadata {
   /** The voters that the system group should have. All other nodes are learners. */
   readonly systemVoters: readonly NodeId[];
   readonly keyspaces: KeyspaceMetadata;
-  /** What the cluster may use (`protocol/features.ts`). Every node that receives this group's log supports it. It never falls. */
+  /**
+   * What the cluster may use (`protocol/features.ts`). Every node that receives this group's log supports it.
+   * It never falls.
+   */
   readonly featureLevel: FeatureLevel;
   /** By node: what last ran there, as far as it was noted. Empty at level 1. */
   readonly programs: Programs;
@@ -177,12 +190,19 @@ export type SystemCommand =
   | { readonly kind: "setAutoSplit"; readonly isOn: boolean }
   /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
   | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: RequestedSplit }
-  /** Records the current members of groups, their pins, and the children of splits. Old reports are ignored. */
+  /**
+   * Records the current members of groups, their pins, and the children of splits. Old reports are ignored.
+   */
   | { readonly kind: "reportMembers"; readonly reports: readonly ConfigurationReport[] }
-  /** Raises the feature level. `programs` has every node that receives the log; all of them support the level. */
+  /**
+   * Raises the feature level. `programs` has every node that receives the log; all of them support the level.
+   */
   | { readonly kind: "raiseLevel"; readonly to: FeatureLevel; readonly programs: Programs }
   | { readonly kind: "notePrograms"; readonly programs: Programs }
-  /** Has an effect only in the state `from`, so that a repeated proposal cannot undo an administrator's change. */
+  /**
+   * Has an effect only in the state `from`, so that a repeated proposal cannot undo an administrator's
+   * change.
+   */
   | {
       readonly kind: "changeRequirement";
       readonly name: Requirement;
@@ -206,9 +226,9 @@ export interface ReplicaChange {
   readonly promoted?: readonly NodeId[];
 }
 
-/** Most node names that a cluster ever uses, including those of removed nodes. */
+/** The maximum number of node names that a cluster ever uses, including those of removed nodes. */
 export const NAMES_MAX = 8192;
-/** Most voters of the system group. */
+/** The maximum number of voters of the system group. */
 export const SYSTEM_VOTERS_MAX = 5;
 const ADDRESS_CHARACTERS_MAX = 262;
 

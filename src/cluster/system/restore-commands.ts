@@ -16,8 +16,8 @@ export interface RestorableMetadata {
   readonly users: readonly User[];
   readonly functions: StoredFunctions;
   /**
-   * Rises when a recovery or a restore breaks the history of the groups' logs; 0 until then. It rises to at least the time in
-   * milliseconds, because a recovery may lose the metadata of an earlier one.
+   * Rises when a recovery or a restore breaks the history of the groups' logs; 0 until then. It rises to at
+   * least the time in milliseconds, because a recovery may lose the metadata of an earlier one.
    */
   readonly epoch: number;
   /** The nodes that recoveries have declared lost. */
@@ -134,7 +134,10 @@ function nextEpoch({ epoch }: RestorableMetadata, { timeMs }: { readonly timeMs:
   return Math.max(epoch + 1, timeMs);
 }
 
-/** A leaderless keyspace gets a new number if an earlier attempt may have used its own: a node may still have those records. */
+/**
+ * A leaderless keyspace gets a new number if an earlier attempt may have used its own: a node may still have
+ * those records.
+ */
 function restoredKeyspaces(before: KeyspaceMetadata, catalog: Catalog): KeyspaceMetadata {
   let next = Math.max(before.next, catalog.nextKeyspace);
   const live = catalog.keyspaces.map((keyspace) => {

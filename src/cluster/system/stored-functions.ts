@@ -21,7 +21,10 @@ export const storedFunctionsSchema = record<StoredFunctions>({
   tokens: list(text),
 });
 
-/** The state after `change`, or why it is refused, in Redis' words. The same object if the change was applied before. */
+/**
+ * The state after `change`, or why it is refused, in Redis' words. The same object if the change was applied
+ * before.
+ */
 export function afterFunctionChange(
   stored: StoredFunctions,
   change: FunctionChange,

@@ -1,6 +1,7 @@
 /**
- * The system group's commands and metadata as its log, its snapshots and the engine hold them: CBOR maps, with the property names
- * of the first release. These names are a format. A name in the code may change, and the mapping here changes with it.
+ * The system group's commands and metadata as its log, its snapshots and the engine hold them: CBOR maps,
+ * with the property names of the first release. These names are a format. A name in the code may change, and
+ * the mapping here changes with it.
  */
 
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
@@ -143,8 +144,8 @@ export function encodeSystemCommand(command: SystemCommand): Uint8Array {
 }
 
 /**
- * Reads a command from the group's own log, which is trusted. Throws `NewerVersionError` if `program`, which runs on this node, does
- * not support it.
+ * Reads a command from the group's own log, which is trusted. Throws `NewerVersionError` if `program`, which
+ * runs on this node, does not support it.
  */
 export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): SystemCommand {
   const { requires, ...stored } = decodeObject(bytes) as StoredCommand & { readonly requires?: FeatureLevel };

@@ -117,7 +117,8 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       const { node, state, successor } = command;
       const after = { ...metadata, nodes: { ...nodes, [node]: { ...nodes[node]!, state, successor } } };
       if (successor !== "") {
-        // The operator's choice overrides the one that the successor joined with, which may have been a mistake.
+        // The operator's choice overrides the one that the successor joined with, which may have been a
+        // mistake.
         const { replaces: _, ...fact } = nodes[successor]!;
         after.nodes[successor] = fact;
       }
@@ -195,9 +196,10 @@ function store(sets: ReplicaSet[], set: ReplicaSet): void {
 }
 
 /**
- * A report that starts inside a recorded range comes from the child of a split, requested or not. A parent's report does not record its
- * split, because the child may not have a majority yet, unless the parent has only one member. After a recovery the metadata may lack
- * several splits, so both ends of the reported range count.
+ * A report that starts inside a recorded range comes from the child of a split, requested or not. A parent's
+ * report does not record its split, because the child may not have a majority yet, unless the parent has only
+ * one member. After a recovery the metadata may lack several splits, so both ends of the reported range
+ * count.
  */
 function withSplits(metadata: ClusterMetadata, report: ConfigurationReport): ClusterMetadata {
   const { shard, width = 1, term, index, voters, outgoing, learners } = report;
@@ -206,7 +208,10 @@ function withSplits(metadata: ClusterMetadata, report: ConfigurationReport): Clu
   return splitAt(splitAt(metadata, shard + width), shard, { term, index, voters, outgoing, learners });
 }
 
-/** Records that a group begins at the shard `at`. Without `members`, it has those of its parent until its leader reports. */
+/**
+ * Records that a group begins at the shard `at`. Without `members`, it has those of its parent until its
+ * leader reports.
+ */
 function splitAt(metadata: ClusterMetadata, at: number, members?: ReplicaSet["current"]): ClusterMetadata {
   const parent = metadata.shards[at];
   if (parent === undefined || parent.shards.first === at) return metadata;
@@ -222,7 +227,10 @@ function splitAt(metadata: ClusterMetadata, at: number, members?: ReplicaSet["cu
   return { ...metadata, shards };
 }
 
-/** A report counts only for the range that is recorded. A pin cancels an automatic split, which the leader would decline. */
+/**
+ * A report counts only for the range that is recorded. A pin cancels an automatic split, which the leader
+ * would decline.
+ */
 function reported(set: ReplicaSet, report: ConfigurationReport, nextVersion: number): ReplicaSet {
   if (report.shard !== set.shards.first || (report.width ?? 1) !== widthOf(set.shards)) return set;
   const next = reportedMembers(set, report, nextVersion);
@@ -290,8 +298,8 @@ function membersOnly({ nodes }: ClusterMetadata, change: ReplicaChange): Replica
 }
 
 /**
- * Once a promoted learner is a voter, it leaves `desiredLearners`. A node that votes without a promotion stays there: it only replaces a
- * missing voter. So does a node whose promotion was withdrawn.
+ * Once a promoted learner is a voter, it leaves `desiredLearners`. A node that votes without a promotion
+ * stays there: it only replaces a missing voter. So does a node whose promotion was withdrawn.
  */
 function withoutPromoted(set: ReplicaSet): ReplicaSet {
   const { desiredVoters, desiredLearners, current } = set;
@@ -307,7 +315,10 @@ function withoutPromoted(set: ReplicaSet): ReplicaSet {
   };
 }
 
-/** A node that leaves is no desired learner any more. Its successor takes over, unless it holds the shard already. */
+/**
+ * A node that leaves is no desired learner any more. Its successor takes over, unless it holds the shard
+ * already.
+ */
 function withoutLearner(metadata: ClusterMetadata, node: NodeId, successor: NodeId | ""): ClusterMetadata {
   const groups = groupsOf(metadata.shards).map(({ shards }) => ({ shard: shards.first }));
   return withShards(metadata, groups, (set, _group, version) => {

@@ -2,8 +2,9 @@
  * The one path of all requests that the system group decides:
  *
  * 1. A node that does not lead the system group forwards the request to the leader, once.
- * 2. The leader confirms with a majority that it still leads (ReadIndex, Raft thesis §6.4). Until then its metadata may be old: a new
- *    leader has not applied everything that its predecessor acknowledged, and a deposed one never will.
+ * 2. The leader confirms with a majority that it still leads (ReadIndex, Raft thesis §6.4). Until then its
+ *    metadata may be old: a new leader has not applied everything that its predecessor acknowledged, and a
+ *    deposed one never will.
  * 3. The handler of the request looks at the metadata. It answers, or proposes a command.
  * 4. A proposal is answered when its effect is visible.
  *
@@ -35,7 +36,10 @@ export type SystemRequest = Exclude<
 export interface SystemRequestHandler<Request extends SystemRequest = SystemRequest> {
   /** Answers on any node, without a majority: where an old answer will do, or where it can never change. */
   answerLocally?(request: Request): ClientResponse | undefined;
-  /** Runs on the confirmed leader of the system group, which knows every change that was acknowledged before the request came. */
+  /**
+   * Runs on the confirmed leader of the system group, which knows every change that was acknowledged before
+   * the request came.
+   */
   decide(request: Request): ClientResponse | Proposal;
 }
 
@@ -47,7 +51,10 @@ export interface Proposal {
   readonly answer: () => ClientResponse | undefined;
   /** Why the command had no effect, asked once it is applied: another request may have come first. */
   readonly fault?: () => ErrorResponse | undefined;
-  /** The answer once the command is applied and has no fault, where its effect can't be told from that of others. */
+  /**
+   * The answer once the command is applied and has no fault, where its effect can't be told from that of
+   * others.
+   */
   readonly whenApplied?: ClientResponse;
 }
 

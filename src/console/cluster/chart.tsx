@@ -19,10 +19,16 @@ const HEIGHT = 190;
 const SPAN_MS_MIN = 60_000;
 /** 1, 2, 5, 10, 20 and so on. uPlot would also step by 2.5, and the labels would round that. */
 const WHOLE_STEPS = Array.from({ length: 30 }, (_, at) => [1, 2, 5][at % 3]! * 10 ** Math.floor(at / 3));
-/** Each step is at most twice the previous one. uPlot would go from one minute to five, which can leave a single label. */
+/**
+ * Each step is at most twice the previous one. uPlot would go from one minute to five, which can leave a
+ * single label.
+ */
 const TIME_STEPS_MS = [5, 10, 15, 30, 60, 120, 180, 300, 600, 900, 1800].map((seconds) => 1000 * seconds);
 
-/** A line chart whose legend shows the values under the cursor, or else the latest ones. Partial figures are dashed. */
+/**
+ * A line chart whose legend shows the values under the cursor, or else the latest ones. Partial figures are
+ * dashed.
+ */
 export function Chart(props: {
   readonly title: string;
   readonly series: readonly Series[];
@@ -89,7 +95,10 @@ function withGaps(samples: readonly Sample[]): readonly Point[] {
   });
 }
 
-/** The solid line of the complete figures, and the dashed line of the partial ones, which extends to its neighbors. */
+/**
+ * The solid line of the complete figures, and the dashed line of the partial ones, which extends to its
+ * neighbors.
+ */
 function linesOf(points: readonly Point[], field: Series["field"]): (number | null)[][] {
   const isDashed = (at: number): boolean => [at - 1, at, at + 1].some((near) => points[near]?.isPartial);
   return [

@@ -1,4 +1,7 @@
-/** The figures of the charts, and the events that the page has observed. The nodes supply the past, and each poll adds to it. */
+/**
+ * The figures of the charts, and the events that the page has observed. The nodes supply the past, and each
+ * poll adds to it.
+ */
 import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
@@ -49,7 +52,8 @@ export function useHistory(api: Api, overview: Overview | undefined): History {
   useEffect(() => {
     if (overview !== undefined) setObserved((known) => observe(known, overview, Date.now()));
   }, [overview]);
-  // After a login, the page must not ask with the new user before the overview shows that the user has the permission.
+  // After a login, the page must not ask with the new user before the overview shows that the user has the
+  // permission.
   const sinceMs = overview && observed.sinceMs;
   const past = useRequest(
     useCallback(async () => (sinceMs === undefined ? [] : loadPast(api)), [api, sinceMs]),

@@ -1,4 +1,7 @@
-/** A row for each node, with the shards from left to right. A row has one SVG path per role, whatever the number of groups. */
+/**
+ * A row for each node, with the shards from left to right. A row has one SVG path per role, whatever the
+ * number of groups.
+ */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";

@@ -27,7 +27,10 @@ export interface Collection {
   searched?(element: Element): readonly Uint8Array[];
   /** Completes the elements that a search has found. */
   annotate?(store: Store, key: Uint8Array, elements: readonly Element[]): Promise<readonly Element[]>;
-  /** `exists`: the page shows the key. If the key has expired since, an addition must not bring it back without its TTL. */
+  /**
+   * `exists`: the page shows the key. If the key has expired since, an addition must not bring it back
+   * without its TTL.
+   */
   add(store: Store, key: Uint8Array, inputs: Element, exists: boolean): Promise<void>;
   update?(store: Store, key: Uint8Array, element: Element, inputs: Element): Promise<unknown>;
   remove(store: Store, key: Uint8Array, element: Element): Promise<unknown>;

@@ -12,7 +12,10 @@ import { indentJson, type JsonLayout, joinJson, layoutOf } from "./json.ts";
 export interface Draft extends EditableText {
   /** The stored value when the editing began. `undefined`: the key did not exist. */
   readonly base: Uint8Array | undefined;
-  /** Present while the text is indented JSON. Without a layout, the indentation cannot be undone, so the text is read-only. */
+  /**
+   * Present while the text is indented JSON. Without a layout, the indentation cannot be undone, so the text
+   * is read-only.
+   */
   readonly json?: { readonly plain: string; readonly layout: JsonLayout | undefined };
 }
 

@@ -1,9 +1,11 @@
 /**
- * The Lua scripts that edit collections. Each checks that the element is still as the page shows it, and changes it in the same
- * atomic step. A script returns 1 after a change, 0 if the check has failed, or the text of another refusal.
+ * The Lua scripts that edit collections. Each checks that the element is still as the page shows it, and
+ * changes it in the same atomic step. A script returns 1 after a change, 0 if the check has failed, or the
+ * text of another refusal.
  *
- * A failed script is not rolled back. So a script with several writes first checks its permissions, and makes the write that can
- * fail first. A renamed element is added before the old one is removed, because an empty key would be deleted with its TTL.
+ * A failed script is not rolled back. So a script with several writes first checks its permissions, and makes
+ * the write that can fail first. A renamed element is added before the old one is removed, because an empty
+ * key would be deleted with its TTL.
  */
 import { hasCode } from "../api.ts";
 import type { Argument, Store } from "./store.ts";
@@ -61,8 +63,8 @@ expect(call("ZADD", "NX", ARGV[4], ARGV[3]) == 1, "the sorted set has this membe
 call("ZREM", ARGV[1])`;
 
 /**
- * Arguments: the index, the value, its replacement, and the index and the first bytes of each neighbor. After the list has shifted,
- * the index may hold another element with the same value; the neighbors reveal that.
+ * Arguments: the index, the value, its replacement, and the index and the first bytes of each neighbor. After
+ * the list has shifted, the index may hold another element with the same value; the neighbors reveal that.
  */
 const IF_AT_INDEX = `expect(call("LINDEX", ARGV[1]) == ARGV[2])
 for at = 4, #ARGV, 2 do
@@ -73,7 +75,10 @@ export const UPDATE_AT_INDEX = `${IF_AT_INDEX} call("LSET", ARGV[1], ARGV[3])`;
 /** No command removes by index, so the element is replaced by a unique marker, which LREM then finds. */
 export const REMOVE_AT_INDEX = `permit("LREM", 1, ARGV[3]) ${UPDATE_AT_INDEX} call("LREM", 1, ARGV[3])`;
 
-/** Runs one of the scripts. Throws an error for the user if it has changed nothing, with the text `changed` after a failed check. */
+/**
+ * Runs one of the scripts. Throws an error for the user if it has changed nothing, with the text `changed`
+ * after a failed check.
+ */
 export async function runEdit(
   store: Store,
   key: Uint8Array,

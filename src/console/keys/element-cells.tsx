@@ -9,7 +9,10 @@ import { isJsonContainer } from "./json.ts";
 
 /** Swedish dates are those of ISO 8601. */
 const DATE_AND_TIME = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium" });
-/** An application may choose its own IDs, such as 1-0. Only those from the years 2001 to 2286 are taken as times. */
+/**
+ * An application may choose its own IDs, such as 1-0. Only those from the years 2001 to 2286 are taken as
+ * times.
+ */
 const TIMED_ID = /^\d{13}(?=-)/;
 
 export function cellsOf({ hasWords }: Collection, element: Element): ComponentChildren[] {

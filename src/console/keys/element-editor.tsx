@@ -2,7 +2,10 @@ import type { ComponentChildren, JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { ElementInputs, type InputsProps } from "./element-inputs.tsx";
 
-/** The form that changes one element. It stands outside of the table, so a search or another page does not close it. */
+/**
+ * The form that changes one element. It stands outside of the table, so a search or another page does not
+ * close it.
+ */
 export function ElementEditor(
   props: InputsProps & {
     readonly title: string;

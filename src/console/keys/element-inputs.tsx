@@ -2,7 +2,10 @@ import type { JSX } from "preact";
 import { isEscaped } from "../bytes.ts";
 import { escapeLineBreaks, refuseLineBreaks } from "./pasting.ts";
 
-/** In browsers without the CSS property `field-sizing`, the height of a box is estimated from the length of its text. */
+/**
+ * In browsers without the CSS property `field-sizing`, the height of a box is estimated from the length of
+ * its text.
+ */
 const ROW_CHARACTERS = 40;
 
 export interface InputsProps {
@@ -18,7 +21,9 @@ export interface InputsProps {
   readonly onInput: (lines: readonly string[]) => void;
 }
 
-/** The boxes of a form for one element, which grow with their text, and a note on how quotes in them are read. */
+/**
+ * The boxes of a form for one element, which grow with their text, and a note on how quotes in them are read.
+ */
 export function ElementInputs(props: InputsProps): JSX.Element {
   const { labels, lines, original, hasWords } = props;
   const escaped = labels.filter((_, at) => isEscaped(lines[at]!, original?.[at]));

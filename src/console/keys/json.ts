@@ -1,6 +1,6 @@
 /**
- * Indents JSON, and undoes that. Only the white space between tokens changes. `JSON.stringify` would also round large integers,
- * drop duplicate keys, reorder numeric ones and rewrite escapes.
+ * Indents JSON, and undoes that. Only the white space between tokens changes. `JSON.stringify` would also
+ * round large integers, drop duplicate keys, reorder numeric ones and rewrite escapes.
  */
 
 /** The white space of JSON on one line. */

@@ -64,7 +64,8 @@ export function usePages<Item, Cursor>(source: Source<Item, Cursor>, plural: str
     run.current++;
     setLast({ read, page, status: "stopped" });
   };
-  // A write may end after the user has gone to another search or key. So `reload` only counts, and the effect reads what is shown.
+  // A write may end after the user has gone to another search or key. So `reload` only counts, and the effect
+  // reads what is shown.
   const [reloads, setReloads] = useState(0);
   const reload = (): void => setReloads((before) => before + 1);
   useEffect(() => {

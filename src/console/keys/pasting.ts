@@ -1,4 +1,7 @@
-/** An input field turns pasted line breaks into spaces, and a text area drops carriage returns. These handlers prevent both. */
+/**
+ * An input field turns pasted line breaks into spaces, and a text area drops carriage returns. These handlers
+ * prevent both.
+ */
 import { lineWithPasted } from "../bytes.ts";
 
 /** For a field with one element: writes line breaks as escapes. `original` is as in `parseLine`. */

@@ -1,6 +1,6 @@
 /**
- * A search reads keys or elements in pages, and filters them in the browser. Each request is therefore short, and a search can
- * report its progress and stop after any page, however few matches there are.
+ * A search reads keys or elements in pages, and filters them in the browser. Each request is therefore short,
+ * and a search can report its progress and stop after any page, however few matches there are.
  */
 import { escapeGlob, globMatches } from "../../lib/glob.ts";
 import { hasCode } from "../api.ts";
@@ -36,7 +36,8 @@ export async function* fillPage<Item, Cursor>(
     const itemPage = await source(page.next, count).catch((error) => {
       if (count === 1 || !hasCode(error, "TOO_LARGE")) throw error;
     });
-    // A page has a cursor only for its end. If it is too large for a reply or a page, a smaller one is read instead.
+    // A page has a cursor only for its end. If it is too large for a reply or a page, a smaller one is read
+    // instead.
     if (itemPage === undefined || (count > PAGE_ITEMS && itemPage.items.length > PAGE_ITEMS)) {
       count = countMax = Math.ceil(count / 2);
       continue;

@@ -103,7 +103,10 @@ export class Store {
     }
   }
 
-  /** Throws if the key has expired. The browser's clock may be wrong, so the node computes the time that is left. */
+  /**
+   * Throws if the key has expired. The browser's clock may be wrong, so the node computes the time that is
+   * left.
+   */
   async #ttlMs(key: Uint8Array): Promise<number | undefined> {
     const { valueBytes, expiresAtMs } = await this.explain(key);
     if (valueBytes !== null && expiresAtMs === null) return undefined;

@@ -1,4 +1,6 @@
-/** Asks before unsaved input is discarded. An editor that has such input objects to an event on the window. */
+/**
+ * Asks before unsaved input is discarded. An editor that has such input objects to an event on the window.
+ */
 import { useLayoutEffect } from "preact/hooks";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Place } from "../location.ts";

@@ -14,7 +14,10 @@ const COLUMNS = [
   { name: "Lookups", class: "number" },
 ];
 
-/** An LSM tree: its levels from the memtable down, and what flushes, compactions, cache and filters have done since the node started. */
+/**
+ * An LSM tree: its levels from the memtable down, and what flushes, compactions, cache and filters have done
+ * since the node started.
+ */
 export function Engine({ engine }: { readonly engine: EngineStatus }): JSX.Element {
   const { blockCacheHits, filterChecks, filterNegatives, levels, memtableBytes, sealedMemtables } = engine;
   const largest = Math.max(SCALE_BYTES_MIN, memtableBytes, ...levels.map((level) => level.bytes));

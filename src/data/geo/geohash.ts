@@ -1,6 +1,7 @@
 /**
- * Positions as Redis stores them in the scores of a sorted set. The map is a grid of 2^26 by 2^26 cells, and a score interleaves the bits
- * of a cell's column and row. So each cell of a coarser grid is one range of scores.
+ * Positions as Redis stores them in the scores of a sorted set. The map is a grid of 2^26 by 2^26 cells, and
+ * a score interleaves the bits of a cell's column and row. So each cell of a coarser grid is one range of
+ * scores.
  */
 
 /** In degrees. */

@@ -1,4 +1,7 @@
-/** Polygons as Valkey treats them: the edges are straight lines on a map of longitudes and latitudes, and never cross the date line. */
+/**
+ * Polygons as Valkey treats them: the edges are straight lines on a map of longitudes and latitudes, and
+ * never cross the date line.
+ */
 import { type Coordinates, LATITUDE_MAX, LONGITUDE_MAX } from "./geohash.ts";
 
 export const RADIANS = Math.PI / 180;

@@ -38,7 +38,10 @@ const NEIGHBORHOOD = [
   [-1, -1],
 ] as const;
 
-/** Reads the cell of the center and up to eight neighbors. Yields `undefined` for each of their members that lies outside of the shape. */
+/**
+ * Reads the cell of the center and up to eight neighbors. Yields `undefined` for each of their members that
+ * lies outside of the shape.
+ */
 export function* searchArea(
   set: SortedSet,
   center: Coordinates,
@@ -85,7 +88,9 @@ function distanceWithin(center: Coordinates, shape: Shape, position: Coordinates
   return isInside ? distanceBetween(center, position) : undefined;
 }
 
-/** The cells that cover the shape, in a grid with 2^`bits` rows whose cells are about as large as the shape. */
+/**
+ * The cells that cover the shape, in a grid with 2^`bits` rows whose cells are about as large as the shape.
+ */
 function cellsAround(center: Coordinates, shape: Shape): { bits: number; cells: Set<number> } {
   const { west, east, south, north, radius } = extentOf(center, shape);
   // The center of a polygon may lie closer to a pole than the grid reaches.
@@ -140,7 +145,10 @@ function gridBitsFor(radius: number, latitude: number): number {
   return Math.max(1, Math.min(GRID_BITS, doublings - 1 - polar));
 }
 
-/** The column or row of `degrees` between its two neighbors, which are `undefined` outside of `low` to `high`; and whether the three cover that range. */
+/**
+ * The column or row of `degrees` between its two neighbors, which are `undefined` outside of `low` to `high`;
+ * and whether the three cover that range.
+ */
 function axisAround(degrees: number, low: number, high: number, max: number, bits: number) {
   const count = 2 ** bits;
   const cell = cellOf(degrees, max, bits);

@@ -1,4 +1,7 @@
-/** The improved estimator of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", which Redis uses too. */
+/**
+ * The improved estimator of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
+ * which Redis uses too.
+ */
 import { RANK_BITS, REGISTERS } from "./format.ts";
 
 const ALPHA = 1 / (2 * Math.LN2);

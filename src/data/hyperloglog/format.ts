@@ -1,8 +1,9 @@
 /**
- * Redis' format of a HyperLogLog, which is a string: `HYLL`, the encoding, three unused bytes, a cached cardinality of eight bytes, and
- * 16,384 registers.
+ * Redis' format of a HyperLogLog, which is a string: `HYLL`, the encoding, three unused bytes, a cached
+ * cardinality of eight bytes, and 16,384 registers.
  *
- * The dense encoding packs the registers into six bits each, lowest bits first. The sparse encoding is a series of runs:
+ * The dense encoding packs the registers into six bits each, lowest bits first. The sparse encoding is a
+ * series of runs:
  *
  * | bits | run |
  * |---|---|
@@ -68,7 +69,9 @@ export function denseCopy(sketch: Uint8Array): Uint8Array {
   return dense;
 }
 
-/** Raises each of `ranks`, which has one byte per register, to the rank in `sketch`. Throws `CorruptSketch`. */
+/**
+ * Raises each of `ranks`, which has one byte per register, to the rank in `sketch`. Throws `CorruptSketch`.
+ */
 export function mergeRanks(ranks: Uint8Array, sketch: Uint8Array): void {
   let register = 0;
   if (isDense(sketch)) {

@@ -1,4 +1,7 @@
-/** The stored form of an entry's fields and values: their number, and then each one behind its length. Both are LEB128 integers. */
+/**
+ * The stored form of an entry's fields and values: their number, and then each one behind its length. Both
+ * are LEB128 integers.
+ */
 import { readVarint, varintBytes, writeVarint } from "../../lib/varint.ts";
 
 /** Encodes the strings from the index `from` on. */

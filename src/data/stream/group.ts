@@ -1,5 +1,6 @@
 /**
- * Consumer groups in the tree of their stream. Groups and consumers have numbers, so that the keys of pending entries are short.
+ * Consumer groups in the tree of their stream. Groups and consumers have numbers, so that the keys of pending
+ * entries are short.
  *
  *     00 name                   number, last delivered id, u56 entries read + 1 (0: unknown)
  *     01 group 00 name          a consumer: number, u56 seen time, u56 active time + 1 (0: never)

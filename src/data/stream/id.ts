@@ -2,7 +2,9 @@
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 
-/** Milliseconds and a sequence number as two big-endian u64, so ids sort as their bytes do. Never modified. */
+/**
+ * Milliseconds and a sequence number as two big-endian u64, so ids sort as their bytes do. Never modified.
+ */
 export type StreamId = Uint8Array;
 
 export const ID_BYTES = 16;

@@ -1,6 +1,7 @@
 /**
- * How far a consumer group is behind. A group counts the entries that it has passed, out of all that were ever added. Deleted entries
- * ahead of it make the count unreliable. The tree could count the remaining entries exactly, but programs expect the figures of Redis.
+ * How far a consumer group is behind. A group counts the entries that it has passed, out of all that were
+ * ever added. Deleted entries ahead of it make the count unreliable. The tree could count the remaining
+ * entries exactly, but programs expect the figures of Redis.
  */
 import { type Group, UNKNOWN } from "./group.ts";
 import { compareIds, MIN_ID, type StreamId } from "./id.ts";

@@ -1,14 +1,22 @@
-/** Removes entries with regard to the consumer groups of their stream. A group refers to an entry until it has read and acknowledged it. */
+/**
+ * Removes entries with regard to the consumer groups of their stream. A group refers to an entry until it has
+ * read and acknowledged it.
+ */
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { Group } from "./group.ts";
 import { compareIds, MAX_ID, type StreamId } from "./id.ts";
 import { IdCursor } from "./id-cursor.ts";
 import type { Stream } from "./stream.ts";
 
-/** After this many consecutive entries that are pending in one group, trimming tries to skip as many again. */
+/**
+ * After this many consecutive entries that are pending in one group, trimming tries to skip as many again.
+ */
 const STREAK_MIN = 32;
 
-/** Finds the groups that refer to the ids of one command. Each group costs the lesser of its pending entries and the number of ids. */
+/**
+ * Finds the groups that refer to the ids of one command. Each group costs the lesser of its pending entries
+ * and the number of ids.
+ */
 export class References {
   readonly #readByAll: StreamId;
   /** The groups with few pending entries, by the ids of these. */
@@ -54,7 +62,9 @@ export function trimWithReferences(stream: Stream, count: number): void {
   stream.trim(count);
 }
 
-/** Among the `examined` oldest entries, removes up to `count` that no group refers to. Returns their number. */
+/**
+ * Among the `examined` oldest entries, removes up to `count` that no group refers to. Returns their number.
+ */
 export function trimUnreferenced(stream: Stream, count: number, examined: number): number {
   let removed = 0;
   for (const { offset, length } of unreferencedRuns(stream, count, examined)) {
@@ -98,11 +108,14 @@ function unreferencedRuns(stream: Stream, count: number, examined: number): Run[
   return runs;
 }
 
-/** Moves `entry` to the first entry that is not pending in the group of `pending`. Both begin at the same id. */
+/**
+ * Moves `entry` to the first entry that is not pending in the group of `pending`. Both begin at the same id.
+ */
 function skipPending(entry: IdCursor, pending: IdCursor, maxDeletedId: StreamId): void {
   for (let streak = 0; entry.id !== undefined && pending.seek(entry.id); ) {
     let count = 1;
-    // Above the deleted ids, every pending id has an entry. If both cursors reach one id in as many steps, all entries up to it are pending.
+    // Above the deleted ids, every pending id has an entry. If both cursors reach one id in as many steps,
+    // all entries up to it are pending.
     if (streak >= STREAK_MIN && compareIds(entry.id, maxDeletedId) > 0) {
       const [entryId, pendingId] = [entry.peek(streak), pending.peek(streak)];
       if (entryId && pendingId && compareIds(entryId, pendingId) === 0) count = streak;

@@ -9,7 +9,10 @@ export interface Span {
   readonly to: number;
 }
 
-/** The items of a stream's tree whose keys have one prefix. Methods take and return keys without it. Ranks are those of the whole tree. */
+/**
+ * The items of a stream's tree whose keys have one prefix. Methods take and return keys without it. Ranks are
+ * those of the whole tree.
+ */
 export class Section {
   readonly #tree: Tree;
   readonly #prefix: Uint8Array;

@@ -21,12 +21,18 @@ const NUMBER_AT = LENGTH_AT + 6;
 const STATE_BYTES = NUMBER_AT + 6;
 const NEW_STATE = new Uint8Array(STATE_BYTES);
 
-/** Approximate trimming removes whole nodes, as in Redis. A node here is only a run of entries of about the same size. */
+/**
+ * Approximate trimming removes whole nodes, as in Redis. A node here is only a run of entries of about the
+ * same size.
+ */
 const NODE_ENTRIES_MAX = 100;
 const NODE_BYTES_MAX = 4096;
 /** `bytes` assumes pages that are three quarters full, but appending fills them. */
 const FULL_PAGE_FACTOR = 4 / 3;
-/** An entry takes about this much more in the tree than in a node of Redis, which stores ids as differences and field names once. */
+/**
+ * An entry takes about this much more in the tree than in a node of Redis, which stores ids as differences
+ * and field names once.
+ */
 const TREE_EXCESS_BYTES = 20;
 /** At most what an entry takes in a node of Redis besides its fields. */
 const NODE_ENTRY_BYTES_MAX = 24;
@@ -109,10 +115,13 @@ export class Stream {
     this.#length -= count;
   }
 
-  /** How many of the `excess` oldest entries approximate trimming removes, if it may remove at most `limit`. */
+  /**
+   * How many of the `excess` oldest entries approximate trimming removes, if it may remove at most `limit`.
+   */
   approximateCount(excess: number, limit: number): number {
     const count = this.#wholeNodes(Math.min(excess, limit));
-    // Nodes are estimated from the average entry. If that made them longer than `limit`, the stream would never be trimmed.
+    // Nodes are estimated from the average entry. If that made them longer than `limit`, the stream would
+    // never be trimmed.
     return count === 0 && excess > limit && this.#fillsNode(limit + 1) ? limit : count;
   }
 
@@ -131,7 +140,8 @@ export class Stream {
     const entryBytes = (FULL_PAGE_FACTOR * this.bytes) / this.tree.size - TREE_EXCESS_BYTES;
     const fitting = Math.ceil(NODE_BYTES_MAX / Math.max(1, entryBytes));
     if (fitting < NODE_ENTRIES_MAX) return count - (count % fitting);
-    // Full nodes are counted from the first entry ever added. An estimate varies, so it gives no such fixed boundaries.
+    // Full nodes are counted from the first entry ever added. An estimate varies, so it gives no such fixed
+    // boundaries.
     const position = this.entriesAdded - this.#length + count;
     return Math.max(0, count - (position % NODE_ENTRIES_MAX));
   }

@@ -14,7 +14,10 @@ export interface PageLimits {
 }
 
 export const PAGE_LIMITS: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 128 };
-/** A page that is less full than the first share merges with a sibling, if the result is less full than the second. */
+/**
+ * A page that is less full than the first share merges with a sibling, if the result is less full than the
+ * second.
+ */
 const UNDERFULL = 1 / 4;
 const MERGED_MAX = 3 / 4;
 

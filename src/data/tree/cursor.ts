@@ -1,7 +1,10 @@
 import type { ByteSink } from "./fields.ts";
 import type { Path } from "./path.ts";
 
-/** Iterates over consecutive items of a tree. The tree must not change meanwhile, but the returned bytes stay valid if it does. */
+/**
+ * Iterates over consecutive items of a tree. The tree must not change meanwhile, but the returned bytes stay
+ * valid if it does.
+ */
 export class Cursor {
   readonly #path: Path | undefined;
   readonly #step: 1 | -1;

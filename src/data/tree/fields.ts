@@ -1,6 +1,6 @@
 /**
- * The keys and values in a page. A long one has an overflow page of its own, so that it is not rewritten with its neighbors. Its field
- * then holds a reference:
+ * The keys and values in a page. A long one has an overflow page of its own, so that it is not rewritten with
+ * its neighbors. Its field then holds a reference:
  *
  *     reference = prefix, u48 page number, u32 length
  *
@@ -38,7 +38,9 @@ export function encodeValue(pages: PageCache, value: Uint8Array): Uint8Array {
   return field;
 }
 
-/** The content of the field at the offset `at`, without its first `skip` bytes. Later edits do not change it. */
+/**
+ * The content of the field at the offset `at`, without its first `skip` bytes. Later edits do not change it.
+ */
 export function readField(pages: PageCache, page: Page, at: number, skip = 0): Uint8Array {
   if (!page.isOverflow(at)) return page.copy(at + FIELD_HEADER_BYTES + skip, page.endOfField(at));
   return pages.loadOverflow(overflowPageOf(page, at)).subarray(skip);

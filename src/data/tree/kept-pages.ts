@@ -7,10 +7,11 @@ const SMALL_PAGE_BYTES = 1024;
 const SPARE_BUFFERS_MAX = 192;
 
 /**
- * Bounds the decoded pages that the leaders on a node keep between commands, with the clock algorithm: a hand goes around the pages, and
- * evicts the first one that was not used since the hand last passed it.
+ * Bounds the decoded pages that the leaders on a node keep between commands, with the clock algorithm: a hand
+ * goes around the pages, and evicts the first one that was not used since the hand last passed it.
  *
- * Nothing else removes a page. One that was deleted, or whose collection was forgotten, is never used again and so leaves by itself.
+ * Nothing else removes a page. One that was deleted, or whose collection was forgotten, is never used again
+ * and so leaves by itself.
  */
 export class KeptPages implements BufferSource {
   readonly #pages: Page[] = [];

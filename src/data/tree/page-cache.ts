@@ -9,7 +9,10 @@ import { Page, ROOT } from "./page.ts";
 
 export const CLEAN_PAGES_MAX = 1024;
 
-/** The pages of one collection during one command. Changes stay here until `save`, so a command that fails has written nothing. */
+/**
+ * The pages of one collection during one command. Changes stay here until `save`, so a command that fails has
+ * written nothing.
+ */
 export class PageCache {
   readonly usage: PageUsage;
   /** A read forgets its pages when it has this many. `KeptPages` bounds those of writes. */

@@ -5,8 +5,8 @@
  *     item  = key field, value field
  *     field = u16 length, bytes          (the highest bit of the length marks an overflow reference, see `fields.ts`)
  *
- * In an inner page, an item's key is the lower bound of a child, empty for the first child. Its value is the number of items below the
- * child and the child's page number, as two u48.
+ * In an inner page, an item's key is the lower bound of a child, empty for the first child. Its value is the
+ * number of items below the child and the child's page number, as two u48.
  */
 
 import type { Splice } from "../../../protocol/log/mutations.ts";

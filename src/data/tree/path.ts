@@ -2,7 +2,10 @@ import { type ByteSink, compareKey, readField, writeField } from "./fields.ts";
 import type { Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
-/** The pages from the root to a position in a leaf. The position may be the end of the leaf. A change of the tree invalidates a path. */
+/**
+ * The pages from the root to a position in a leaf. The position may be the end of the leaf. A change of the
+ * tree invalidates a path.
+ */
 export class Path {
   /** By height: the page, and the index of the item or child in it. */
   readonly pages: Page[];

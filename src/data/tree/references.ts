@@ -11,7 +11,9 @@ export interface PageReference {
 
 const NEW_BUFFERS: BufferSource = { take: (size) => newBuffer(size + 1) };
 
-/** The children and overflow pages of the tree page that is stored from `start` on, in the order of its items. */
+/**
+ * The children and overflow pages of the tree page that is stored from `start` on, in the order of its items.
+ */
 export function referencesIn(stored: Uint8Array, start = 0): PageReference[] {
   const page = Page.load(NEW_BUFFERS, 0, stored, start);
   const references: PageReference[] = [];

@@ -1,11 +1,14 @@
 /**
- * A counted B+tree: a sequence of items, each a key and a value, with access by key and by rank in O(log n). Every collection is one such
- * tree, and each page is one value of the storage engine (`docs/internals/decisions/collections.md`).
+ * A counted B+tree: a sequence of items, each a key and a value, with access by key and by rank in O(log n).
+ * Every collection is one such tree, and each page is one value of the storage engine
+ * (`docs/internals/decisions/collections.md`).
  *
- * A tree is either sorted or positional. A sorted tree has unique keys in byte order, and grows through `set`. A positional tree, such as
- * a list, grows through `insertAt`, and cannot be searched by `get`, `has` or `rankOf`.
+ * A tree is either sorted or positional. A sorted tree has unique keys in byte order, and grows through
+ * `set`. A positional tree, such as a list, grows through `insertAt`, and cannot be searched by `get`, `has`
+ * or `rankOf`.
  *
- * The tree may keep the bytes that it is given. The bytes that it returns stay valid, and must not be modified.
+ * The tree may keep the bytes that it is given. The bytes that it returns stay valid, and must not be
+ * modified.
  */
 import { mergeUnderfull, PAGE_LIMITS, type PageLimits, splitOverfull } from "./balance.ts";
 import { Cursor } from "./cursor.ts";
@@ -76,7 +79,10 @@ export class Tree {
     return this.#toRank(rank).value();
   }
 
-  /** The items with ranks from `from` up to `to`, which is excluded and at most `size`. In reverse, the cursor begins at `to - 1`. */
+  /**
+   * The items with ranks from `from` up to `to`, which is excluded and at most `size`. In reverse, the cursor
+   * begins at `to - 1`.
+   */
   range(from: number, to: number, isReverse = false): Cursor {
     if (from >= to) return new Cursor(undefined, 0, 1);
     return new Cursor(this.#toRank(isReverse ? to - 1 : from), to - from, isReverse ? -1 : 1);

@@ -1,6 +1,7 @@
 /**
- * Counters that converge. Each actor keeps the sum of its own increments, and only that actor changes it, so the newer one of two sums
- * includes the older one. A deletion notes how far it has seen each actor's sum; increments that it has not seen count on.
+ * Counters that converge. Each actor keeps the sum of its own increments, and only that actor changes it, so
+ * the newer one of two sums includes the older one. A deletion notes how far it has seen each actor's sum;
+ * increments that it has not seen count on.
  */
 import type { CounterPart, CounterRecord } from "./record.ts";
 import { type Actor, NO_STAMP, type Stamp } from "./version.ts";
@@ -15,8 +16,8 @@ export function totalOf({ parts }: CounterRecord): bigint {
 /**
  * The record after the replica `actor` has added `by`.
  *
- * An actor's sum begins at 0, and again after a deletion of all its increments. Another replica may still have the earlier sum as removed, so the
- * new part states that nothing of the new sum was removed.
+ * An actor's sum begins at 0, and again after a deletion of all its increments. Another replica may still
+ * have the earlier sum as removed, so the new part states that nothing of the new sum was removed.
  */
 export function increment(record: CounterRecord, by: bigint, actor: Actor, stamp: Stamp): CounterRecord {
   const live = record.parts.find((part) => part.actor === actor && part.stamp !== part.removedStamp);

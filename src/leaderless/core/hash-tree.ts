@@ -1,10 +1,11 @@
 /**
- * A Merkle tree over the records of one shard, kept up to date with each write. Two replicas compare their roots, then the children of what
- * differs, and so find the few keys that differ without sending the others.
+ * A Merkle tree over the records of one shard, kept up to date with each write. Two replicas compare their
+ * roots, then the children of what differs, and so find the few keys that differ without sending the others.
  *
- * A node stands for the keys whose hash begins with its number, and is the exclusive or of the hashes of their records. So a write changes one node a level, by
- * the record's old and new hash, and the order of writes does not matter. And two trees of different depth agree about the levels that both have. Hashes have 64
- * bits, as two words of 32.
+ * A node stands for the keys whose hash begins with its number, and is the exclusive or of the hashes of
+ * their records. So a write changes one node a level, by the record's old and new hash, and the order of
+ * writes does not matter. And two trees of different depth agree about the levels that both have. Hashes have
+ * 64 bits, as two words of 32.
  */
 import { assert } from "../../lib/assert.ts";
 

@@ -1,11 +1,12 @@
 /**
- * A hybrid logical clock (Kulkarni et al. 2014): it follows the wall clock, never goes back, and is always ahead of every stamp that it has
- * seen. A write that follows another one, as its client saw it, so gets the later stamp even if it is coordinated by a node whose
- * clock is behind.
+ * A hybrid logical clock (Kulkarni et al. 2014): it follows the wall clock, never goes back, and is always
+ * ahead of every stamp that it has seen. A write that follows another one, as its client saw it, so gets the
+ * later stamp even if it is coordinated by a node whose clock is behind.
  *
- * A wrong clock does little harm. A stamp from further ahead than `AHEAD_MS_MAX` does not move the clock: only the stamps of the key that has it go on from
- * there. And a change is sent before it is durable only if its stamp was reserved on disk before. So a restart, also one with a clock that was set back, never
- * gives two changes of a key the same stamp.
+ * A wrong clock does little harm. A stamp from further ahead than `AHEAD_MS_MAX` does not move the clock:
+ * only the stamps of the key that has it go on from there. And a change is sent before it is durable only if
+ * its stamp was reserved on disk before. So a restart, also one with a clock that was set back, never gives
+ * two changes of a key the same stamp.
  */
 import { MOMENTS_PER_MS } from "../../../protocol/client/causal-clock.ts";
 import { assert } from "../../lib/assert.ts";
@@ -13,7 +14,10 @@ import { msOf, NO_STAMP, type Stamp, stampAt } from "./version.ts";
 
 /** How far ahead of this node's time a stamp may be that moves the clock. */
 export const AHEAD_MS_MAX = 10_000;
-/** How much is reserved at a time: less than others accept, since a restarted node begins behind its reservation. */
+/**
+ * How much is reserved at a time: less than others accept, since a restarted node begins behind its
+ * reservation.
+ */
 const RESERVATION_MS = 4_000;
 
 export class HybridClock {
@@ -31,7 +35,10 @@ export class HybridClock {
     return this.#last;
   }
 
-  /** What has to be noted on disk, and then told to `reserve`, so that there are stamps for a while; `undefined`: nothing yet. */
+  /**
+   * What has to be noted on disk, and then told to `reserve`, so that there are stamps for a while;
+   * `undefined`: nothing yet.
+   */
   wanted(nowMs: number): Stamp | undefined {
     const ahead = Math.max(this.#last, stampAt(nowMs)) + (RESERVATION_MS / 2) * MOMENTS_PER_MS;
     return ahead < this.#reserved ? undefined : ((ahead + (RESERVATION_MS / 2) * MOMENTS_PER_MS) as Stamp);

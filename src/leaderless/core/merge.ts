@@ -1,6 +1,7 @@
 /**
- * How two replicas' records of a key become one. `merge` is idempotent, commutative and associative. So replicas that have seen the same changes hold the same
- * record, whatever the order, and however often a change arrived.
+ * How two replicas' records of a key become one. `merge` is idempotent, commutative and associative. So
+ * replicas that have seen the same changes hold the same record, whatever the order, and however often a
+ * change arrived.
  */
 import { assert } from "../../lib/assert.ts";
 import { mergeCounters } from "./counter.ts";

@@ -1,12 +1,14 @@
 /**
- * Records as bytes: what lies in the engine, and what replicas send each other (`docs/internals/formats/quorum-records.md` is the reference).
+ * Records as bytes: what lies in the engine, and what replicas send each other
+ * (`docs/internals/formats/quorum-records.md` is the reference).
  *
  *     register = u8 kind and flags, u56 stamp, u48 actor, [u48 expiry], [u48 actor, u56 stamp, u48 expiry of a later deadline], value
  *     siblings = u8 kind, u56 latest, vector, u16 count, { u48 actor, u56 stamp, u8 flags, [u48 expiry], u32 length, value }
  *     counter  = u8 kind, u56 latest, u16 count, { u48 actor, u56 stamp, i64 total, u56 removed stamp, i64 removed total }
  *     vector   = u16 count, { u48 actor, u56 stamp }
  *
- * Numbers are big-endian. A register's stamp and actor come first, so that two of them are compared by their bytes.
+ * Numbers are big-endian. A register's stamp and actor come first, so that two of them are compared by their
+ * bytes.
  */
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -139,8 +141,8 @@ export function decodeRecord(bytes: Uint8Array): LeaderlessRecord {
 }
 
 /**
- * `merge` of two records as bytes. Returns `a` or `b` itself where that is the result. Registers, by far the most frequent records, are
- * compared without decoding them.
+ * `merge` of two records as bytes. Returns `a` or `b` itself where that is the result. Registers, by far the
+ * most frequent records, are compared without decoding them.
  */
 export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
   const kinds = (a[0]! | b[0]!) & (KIND_MASK | LATER_DEADLINE);
@@ -344,7 +346,10 @@ class RecordReader {
     return this.#bytes.subarray(at, at + length);
   }
 
-  /** A counted list whose items take at least `itemBytesMin` each: so a wrong count is found before anything is allocated. */
+  /**
+   * A counted list whose items take at least `itemBytesMin` each: so a wrong count is found before anything
+   * is allocated.
+   */
   list<T>(itemBytesMin: number, item: () => T): T[] {
     const count = this.u16();
     if (count * itemBytesMin > this.remaining) throw malformed(`${count} items in ${this.remaining} bytes`);

@@ -12,7 +12,10 @@ import { actor, type Stamp, stampAt, type VersionVector } from "./version.ts";
 const ACTORS = [actor(11), actor(22), actor(33)];
 const stamp = (value: number) => value as Stamp;
 
-/** A random register, with few stamps and actors, so that ties occur. A dot stands for one change, so the rest follows from it. */
+/**
+ * A random register, with few stamps and actors, so that ties occur. A dot stands for one change, so the rest
+ * follows from it.
+ */
 function anyRegister(random: Random): LeaderlessRecord {
   const at = 1 + random.below(6);
   const by = ACTORS[random.below(3)]!;

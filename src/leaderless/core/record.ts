@@ -21,7 +21,10 @@ export interface RegisterRecord extends Dot {
   readonly deadline?: Deadline | undefined;
 }
 
-/** A change of a value's deadline alone. It wins or loses by itself, so it never undoes a write that it has not seen. */
+/**
+ * A change of a value's deadline alone. It wins or loses by itself, so it never undoes a write that it has
+ * not seen.
+ */
 export interface Deadline extends Dot {
   readonly expiresAt: number;
 }
@@ -71,7 +74,8 @@ export function latestOf(record: LeaderlessRecord): Stamp {
 }
 
 /**
- * From when on a record holds nothing that can be read, if nothing changes: a deletion since it was made, a value since it expires. `undefined` if never.
+ * From when on a record holds nothing that can be read, if nothing changes: a deletion since it was made, a
+ * value since it expires. `undefined` if never.
  */
 export function deadFrom(record: LeaderlessRecord): Stamp | undefined {
   switch (record.kind) {

@@ -1,7 +1,8 @@
 /**
- * The replicas of a shard, and how many of them have to answer a request. They are the voters of the shard's Raft group. While the voters change there
- * are two sets, as in joint consensus (thesis §4.3), and a request needs enough answers of each: so whichever set a later read asks has seen an acknowledged
- * write. Answers are counted as bits of a number, one a node, so that a request allocates nothing for it.
+ * The replicas of a shard, and how many of them have to answer a request. They are the voters of the shard's
+ * Raft group. While the voters change there are two sets, as in joint consensus (thesis §4.3), and a request
+ * needs enough answers of each: so whichever set a later read asks has seen an acknowledged write. Answers
+ * are counted as bits of a number, one a node, so that a request allocates nothing for it.
  */
 import type { LogIndex, NodeId } from "../../../protocol/ids.ts";
 import type { QuorumLevel } from "../../../protocol/messages.ts";
@@ -49,7 +50,10 @@ export class ReplicaSets {
     return this.#sets.length > 1;
   }
 
-  /** Whether the replicas with these bits are enough for `level`. More than there are can be asked for: then they never are. */
+  /**
+   * Whether the replicas with these bits are enough for `level`. More than there are can be asked for: then
+   * they never are.
+   */
   isEnough(level: QuorumLevel, answered: number): boolean {
     for (const set of this.#sets) {
       if (countBits(answered & set) < repliesNeeded(level, countBits(set))) return false;

@@ -1,10 +1,12 @@
 /**
- * Keys that keep concurrent values, called siblings (Dynamo §4.4). A client reads all siblings together with a context, which is a version
- * vector (`version.ts`) of the writes that it has seen. It passes the context to its next write, which replaces exactly the values that the
- * context covers. A write without a context replaces nothing.
+ * Keys that keep concurrent values, called siblings (Dynamo §4.4). A client reads all siblings together with
+ * a context, which is a version vector (`version.ts`) of the writes that it has seen. It passes the context
+ * to its next write, which replaces exactly the values that the context covers. A write without a context
+ * replaces nothing.
  *
- * For example, two clients read `apple` with the context [n1: 1]. One writes `milk` through n1, and the other writes `pear` through n2.
- * Each write replaces `apple`, but neither context covers the other write, so a merge keeps both `milk` and `pear`.
+ * For example, two clients read `apple` with the context [n1: 1]. One writes `milk` through n1, and the other
+ * writes `pear` through n2. Each write replaces `apple`, but neither context covers the other write, so a
+ * merge keeps both `milk` and `pear`.
  */
 import type { Sibling, SiblingsRecord } from "./record.ts";
 import {
@@ -46,8 +48,9 @@ export function deleteSiblings(
 }
 
 /**
- * Merges the records of two replicas. A value stays if both records have it, or if the other record has not seen it yet. If the other
- * record has seen the value and no longer has it, a later write or deletion has replaced it there.
+ * Merges the records of two replicas. A value stays if both records have it, or if the other record has not
+ * seen it yet. If the other record has seen the value and no longer has it, a later write or deletion has
+ * replaced it there.
  */
 export function mergeSiblings(a: SiblingsRecord, b: SiblingsRecord): SiblingsRecord {
   const onlyA = a.values.filter((value) => !has(b, value) && !covers(b.seen, value));

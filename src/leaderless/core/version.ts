@@ -1,18 +1,26 @@
 /**
- * The versions of leaderless keyspaces. Each change of a key is a dot: the replica that coordinated it (its actor) and the
- * moment of that replica's hybrid clock. A replica never uses a moment twice, so a dot names one change for good.
+ * The versions of leaderless keyspaces. Each change of a key is a dot: the replica that coordinated it (its
+ * actor) and the moment of that replica's hybrid clock. A replica never uses a moment twice, so a dot names
+ * one change for good.
  *
- * A version vector holds one dot for each actor. Since an actor makes its dots of a key one after the other, each from a state that
- * includes those before, the newest dot of an actor stands for all older ones (Preguiça et al. 2010, dotted version vectors).
+ * A version vector holds one dot for each actor. Since an actor makes its dots of a key one after the other,
+ * each from a state that includes those before, the newest dot of an actor stands for all older ones
+ * (Preguiça et al. 2010, dotted version vectors).
  */
 import { MOMENTS_PER_MS } from "../../../protocol/client/causal-clock.ts";
 import { assert } from "../../lib/assert.ts";
 
 declare const brand: unique symbol;
 
-/** A moment of a hybrid clock: milliseconds since the epoch times `MOMENTS_PER_MS`, and a counter. Safe until the year 2109. */
+/**
+ * A moment of a hybrid clock: milliseconds since the epoch times `MOMENTS_PER_MS`, and a counter. Safe until
+ * the year 2109.
+ */
 export type Stamp = number & { readonly [brand]: "Stamp" };
-/** A node with the data that it has, as a number of 48 bits: a node that loses its disk, or deletes its data of a shard, is another actor. */
+/**
+ * A node with the data that it has, as a number of 48 bits: a node that loses its disk, or deletes its data
+ * of a shard, is another actor.
+ */
 export type Actor = number & { readonly [brand]: "Actor" };
 
 export const NO_STAMP = 0 as Stamp;

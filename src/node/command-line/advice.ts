@@ -19,7 +19,10 @@ const FORBIDDEN =
 const FULL_CODES = ["ENOSPC", "EDQUOT", "SQLITE_FULL"];
 const FORBIDDEN_CODES = ["EACCES", "EPERM", "EROFS", "SQLITE_CANTOPEN", "SQLITE_READONLY"];
 
-/** What an operator can do about the error that stopped a node; `undefined` if the message of the error is enough. */
+/**
+ * What an operator can do about the error that stopped a node; `undefined` if the message of the error is
+ * enough.
+ */
 export function adviceOn(error: unknown): string | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof LostEntriesError) return OUTDATED;

@@ -1,4 +1,7 @@
-/** Reads the arguments of the server commands. An error is one line, with the flag that the user may have meant. */
+/**
+ * Reads the arguments of the server commands. An error is one line, with the flag that the user may have
+ * meant.
+ */
 
 import { Command, CommanderError } from "commander";
 import { version } from "../../../package.json";

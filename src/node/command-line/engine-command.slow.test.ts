@@ -445,7 +445,10 @@ function writeTable(
   return metaOf(writer.finish(), level);
 }
 
-/** A deep table with an old version of `a` and the highest sequence number of all, and a table with the newer `a`. */
+/**
+ * A deep table with an old version of `a` and the highest sequence number of all, and a table with the newer
+ * `a`.
+ */
 function writeTwoLevels(fs: MemoryFileSystem): TableMeta[] {
   const keys = Array.from({ length: 20 }, (_, n) => [`k${10 + n}`, 100 + n, "deep"] as const);
   return [writeTable(fs, 5, 6, [["a", 1, "old"], ...keys]), writeTable(fs, 6, 5, [["a", 50, "new"]])];

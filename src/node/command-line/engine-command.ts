@@ -238,8 +238,8 @@ function numberOf(flag: string, text: string | undefined): number | undefined {
 }
 
 /**
- * Runs `action` under the lock of the store, so that the store does not change. A store that can't be locked is read
- * without, but not written to.
+ * Runs `action` under the lock of the store, so that the store does not change. A store that can't be locked
+ * is read without, but not written to.
  */
 function withStore<Result>(
   directory: string,

@@ -2,7 +2,10 @@ import { parseAddress } from "../../lib/address.ts";
 import { ownCommand } from "../../lib/own-command.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../../settings/config.ts";
 
-/** The commands with which the user reaches a node. `ca`: the file with the authority of its certificate, if it has one. */
+/**
+ * The commands with which the user reaches a node. `ca`: the file with the authority of its certificate, if
+ * it has one.
+ */
 export function howToConnect(address: string, ca: string | undefined): string {
   const { host, port } = parseAddress(address)!;
   const isDefault = host === DEFAULT_HOST && port === DEFAULT_PORT;

@@ -29,8 +29,9 @@ interface Flags extends SettingTexts {
 }
 
 /**
- * Reads the arguments of `flotilla node`. Bad usage is a result, not an exception. `knownIn` reads a data directory, whose node goes on with
- * the address, labels and security settings that it had, unless the arguments have others. `name`: the command as users type it.
+ * Reads the arguments of `flotilla node`. Bad usage is a result, not an exception. `knownIn` reads a data
+ * directory, whose node goes on with the address, labels and security settings that it had, unless the
+ * arguments have others. `name`: the command as users type it.
  */
 export function parseNodeConfig(
   argv: readonly string[],
@@ -168,7 +169,10 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   };
 }
 
-/** The address of a node that now listens on `host` and `port`. What `--advertise` had set to something else stays. */
+/**
+ * The address of a node that now listens on `host` and `port`. What `--advertise` had set to something else
+ * stays.
+ */
 function movedAddress(last: LastStart, host: string, port: number): string {
   const before = parseAddress(last.address)!;
   const isEveryAddress = reachableHost(host) !== host;

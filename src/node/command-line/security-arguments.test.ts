@@ -11,7 +11,10 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const file = join(directory, "node.toml");
 writeFileSync(file, "require-auth = false\n");
 
-/** The configuration or the error of a restart with `flags`, after a first start that used `path` for every file. */
+/**
+ * The configuration or the error of a restart with `flags`, after a first start that used `path` for every
+ * file.
+ */
 function restart(flags: readonly string[], path = file): NodeConfig | string {
   const files = ["--tls-cert", "--tls-key", "--tls-ca", "--cluster-secret-file"];
   const first = parseNodeConfig(["--id", "n1", ...files.flatMap((flag) => [flag, relative(".", path)])]);

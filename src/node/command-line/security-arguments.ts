@@ -1,4 +1,6 @@
-/** The security settings of `flotilla node`. A setting that is not given keeps its value from the last start. */
+/**
+ * The security settings of `flotilla node`. A setting that is not given keeps its value from the last start.
+ */
 import { existsSync } from "node:fs";
 import type { SavedSecurity } from "../../cluster/membership/identity.ts";
 import type { NodeConfig } from "../../settings/config.ts";

@@ -1,4 +1,7 @@
-/** Reads a configuration file as people save it: in any Unicode encoding, and with what editors, chats and web pages do to text. */
+/**
+ * Reads a configuration file as people save it: in any Unicode encoding, and with what editors, chats and web
+ * pages do to text.
+ */
 import type { Command } from "commander";
 import { parse as parseToml } from "smol-toml";
 import { FileError } from "../../env/env.ts";
@@ -12,8 +15,8 @@ const NODE_TABLE = "node";
 const UNKNOWN_CHARACTER = "\ufffd";
 
 /**
- * Reads a TOML file as if its keys were flags of `command`: with the same names, checks and suggestions. Lists may be arrays, and pairs tables.
- * Throws `Stop`.
+ * Reads a TOML file as if its keys were flags of `command`: with the same names, checks and suggestions.
+ * Lists may be arrays, and pairs tables. Throws `Stop`.
  */
 export function readSettingsFile<Options extends object>(path: string, command: Command): Options {
   const optionOf = (key: string) => command.options.find(({ long }) => long === `--${key}`);
@@ -85,7 +88,10 @@ function textOf(value: unknown): string | undefined {
   return parts.includes(undefined) ? undefined : parts.join(",");
 }
 
-/** Undoes what other programs add to the text between the values: code fences, special spaces and curly quotes. */
+/**
+ * Undoes what other programs add to the text between the values: code fences, special spaces and curly
+ * quotes.
+ */
 function tidied(text: string): string {
   return text
     .replace(/^```.*$/gm, "")

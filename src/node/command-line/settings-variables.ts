@@ -16,8 +16,8 @@ const CLIENT_VARIABLE = /^FLOTILLA_TLS_(CA|CERT|KEY)$/;
 const QUOTED = /^(["']).*\1$/;
 
 /**
- * Parses the variables as if they were flags of `command`. An empty variable counts as unset. Throws `Stop` for a misspelled name.
- * Other unknown names may belong to the user's scripts, so they cause only warnings.
+ * Parses the variables as if they were flags of `command`. An empty variable counts as unset. Throws `Stop`
+ * for a misspelled name. Other unknown names may belong to the user's scripts, so they cause only warnings.
  */
 export function readSettingsVariables<Options extends object>(
   variables: Variables,

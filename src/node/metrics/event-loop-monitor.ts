@@ -1,6 +1,8 @@
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
 
-/** Measures the delay of the event loop from the node's ticks, so that an idle node needs no further timer. */
+/**
+ * Measures the delay of the event loop from the node's ticks, so that an idle node needs no further timer.
+ */
 export class EventLoopMonitor {
   readonly delays = new DurationHistogram();
   readonly #tickMs: number;

@@ -1,6 +1,7 @@
 /**
- * The metrics of a node in Prometheus' text format. A scrape reads the status that `flotilla status` and INFO show, and the counters
- * behind it. It asks no other node, and the number of series does not depend on the number of shards or keys.
+ * The metrics of a node in Prometheus' text format. A scrape reads the status that `flotilla status` and INFO
+ * show, and the counters behind it. It asks no other node, and the number of series does not depend on the
+ * number of shards or keys.
  */
 
 import Registry from "prom-client/lib/registry.js";

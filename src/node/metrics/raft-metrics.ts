@@ -63,7 +63,10 @@ function lagByNode(led: readonly ShardStatus[]): ReadonlyMap<NodeId, number> {
   return lag;
 }
 
-/** Counts how far terms advance between scrapes. A plain sum of terms would jump whenever a replica is added or removed. */
+/**
+ * Counts how far terms advance between scrapes. A plain sum of terms would jump whenever a replica is added
+ * or removed.
+ */
 export class ElectionCounter {
   #terms = new Map<number, number>();
   #count = 0;

@@ -227,7 +227,10 @@ function extended(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<Ar
   return length > bytes.length ? new Uint8Array(bytes.buffer.transfer(length)) : bytes;
 }
 
-/** Keeps a repeated key two or three times, by the parity of its count. The result is the same, and the stored data bounds the work. */
+/**
+ * Keeps a repeated key two or three times, by the parity of its count. The result is the same, and the stored
+ * data bounds the work.
+ */
 function withoutRepeatedPairs(keys: readonly Uint8Array[]): readonly Uint8Array[] {
   const groups = Map.groupBy(keys, (key) => Buffer.from(key).toString("latin1"));
   return [...groups.values()].flatMap((group) => group.slice(0, 2 + (group.length % 2)));

@@ -14,7 +14,7 @@ export type CollectionRow = Omit<CommandRow, "group">;
 
 export const NOT_POSITIVE = "ERR value is out of range, must be positive";
 export const NOVALUES_NEEDS_HSCAN = "ERR NOVALUES option can only be used in HSCAN";
-/** The most elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
+/** The maximum number of elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
 const REPEATED_PICKS_MAX = 1_000_000;
 const SCAN_COUNT = 10;
 /** A larger COUNT has the same effect, because a step of a scan is not interrupted. */
@@ -43,7 +43,9 @@ export function* writeEach(cursor: Cursor, write: () => void): Resumable {
   while (cursor.next()) yield write();
 }
 
-/** Converts inclusive indexes, which count from the end if they are negative, to ranks from `from` up to `to`. */
+/**
+ * Converts inclusive indexes, which count from the end if they are negative, to ranks from `from` up to `to`.
+ */
 export function rankRange(start: number, stop: number, size: number): { from: number; to: number } {
   const from = Math.min(size, start < 0 ? Math.max(0, size + start) : start);
   return { from, to: Math.max(from, Math.min(size, (stop < 0 ? size + stop : stop) + 1)) };
@@ -56,7 +58,10 @@ export function integerFrom(min: number, argument: Uint8Array, error: string): n
   return value;
 }
 
-/** Parses `numkeys key ... where [COUNT count]` from the index `at` on, as LMPOP and ZMPOP have it. `where` is one of `ends`. */
+/**
+ * Parses `numkeys key ... where [COUNT count]` from the index `at` on, as LMPOP and ZMPOP have it. `where` is
+ * one of `ends`.
+ */
 export function parseMultiPop<End extends string>(
   args: Arguments,
   at: number,
@@ -87,7 +92,10 @@ export function pickedCount(count: number, size: number): number {
   return count < 0 && size > 0 ? -count : Math.min(Math.max(0, count), size);
 }
 
-/** Random ranks below `size`. They are distinct for a positive count (Floyd's algorithm), and in order if it covers all. */
+/**
+ * Random ranks below `size`. They are distinct for a positive count (Floyd's algorithm), and in order if it
+ * covers all.
+ */
 export function* pickRanks(random: Random, count: number, size: number): Generator<number, void> {
   const picks = pickedCount(count, size);
   const picked = new Set<number>();
@@ -111,7 +119,10 @@ export interface Scannable {
   fieldOf(cursor: Cursor): Uint8Array;
 }
 
-/** Executes `key cursor [MATCH pattern] [COUNT count] [NOVALUES]`. `valueAt` returns what follows each field in the reply. */
+/**
+ * Executes `key cursor [MATCH pattern] [COUNT count] [NOVALUES]`. `valueAt` returns what follows each field
+ * in the reply.
+ */
 export function* scanCollection(
   work: Work,
   args: Arguments,

@@ -1,6 +1,7 @@
 /**
- * The two halves of a COPY to another database, which the client's node sends to the leaders of the two keys. They are not in the command
- * table, so connections cannot send them. For permissions they count as DUMP and RESTORE.
+ * The two halves of a COPY to another database, which the client's node sends to the leaders of the two keys.
+ * They are not in the command table, so connections cannot send them. For permissions they count as DUMP and
+ * RESTORE.
  */
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";

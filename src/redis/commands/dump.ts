@@ -90,7 +90,10 @@ interface Restoration {
   readonly event: string;
 }
 
-/** Replaces a key with the value of a payload. A deadline in the past deletes the key, and so does a hash whose fields have all expired. */
+/**
+ * Replaces a key with the value of a payload. A deadline in the past deletes the key, and so does a hash
+ * whose fields have all expired.
+ */
 export function store(
   transaction: Transaction,
   environment: Environment,

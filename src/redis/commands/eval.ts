@@ -48,7 +48,10 @@ function evalCommand(name: string, source: "script" | "sha1", summary: string): 
   };
 }
 
-/** The client's node appends an argument: the hash of the function's library, or an empty one if there is no such function. */
+/**
+ * The client's node appends an argument: the hash of the function's library, or an empty one if there is no
+ * such function.
+ */
 function fcallCommand(name: string, summary: string): CommandRow {
   const isRead = name.endsWith("_ro");
   return {

@@ -35,8 +35,8 @@ const INT64_MAX = (1n << 63n) - 1n;
 const MS_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Reads `time`, an argument of `command`. `allowed`: SET and GETEX take a `positive` time only. EXPIRE takes `any`, and one in the
- * past gives `EXPIRED`.
+ * Reads `time`, an argument of `command`. `allowed`: SET and GETEX take a `positive` time only. EXPIRE takes
+ * `any`, and one in the past gives `EXPIRED`.
  */
 export function parseTime(
   unit: Unit,

@@ -150,7 +150,10 @@ function expire(args: Arguments, scope: Scope, name: string, unit: Unit): Transl
 /** Only a key that expires. Any other is not changed, which WATCH would notice. */
 const ANY_EXPIRY: DeadlineCondition = { ...ANY_DEADLINE, ifSome: true };
 
-/** Changes the expiry of the key `args[1]`. Shape `oldValue` returns its value, any other whether the expiry changed. */
+/**
+ * Changes the expiry of the key `args[1]`. Shape `oldValue` returns its value, any other whether the expiry
+ * changed.
+ */
 function changeExpiry(
   args: Arguments,
   { expiry, expiryMs }: ExpiryChange<"clear" | "after" | "at">,

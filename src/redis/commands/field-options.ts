@@ -1,4 +1,7 @@
-/** The arguments of the commands that name hash fields after the word FIELDS. The order of the checks and their texts are those of Redis 8.8. */
+/**
+ * The arguments of the commands that name hash fields after the word FIELDS. The order of the checks and
+ * their texts are those of Redis 8.8.
+ */
 import type { DeadlineCondition } from "../../../protocol/messages.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";

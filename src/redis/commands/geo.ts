@@ -1,4 +1,7 @@
-/** The commands on single positions of a sorted set, and the arguments and replies that searches share with them. */
+/**
+ * The commands on single positions of a sorted set, and the arguments and replies that searches share with
+ * them.
+ */
 import {
   type Coordinates,
   geohashText,

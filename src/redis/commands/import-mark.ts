@@ -1,4 +1,7 @@
-/** The command with which `flotilla import --follow` stores its position atomically with its writes (`docs/internals/decisions/following-redis.md`). */
+/**
+ * The command with which `flotilla import --follow` stores its position atomically with its writes
+ * (`docs/internals/decisions/following-redis.md`).
+ */
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -15,9 +18,9 @@ const NO_MARK = new Uint8Array(0);
 const FLUSHDB = [utf8("flushdb")];
 
 /**
- * The key only names a shard. The version of a mark is its first word, and the empty string stands for no mark. SET replaces the mark if it
- * has that version, and makes the rest of its transaction a step of the import (`Environment.beginImport`). CLEAR deletes the keys of the
- * shard, and keeps the mark.
+ * The key only names a shard. The version of a mark is its first word, and the empty string stands for no
+ * mark. SET replaces the mark if it has that version, and makes the rest of its transaction a step of the
+ * import (`Environment.beginImport`). CLEAR deletes the keys of the shard, and keeps the mark.
  */
 export const IMPORT_MARK: CommandRow = {
   name: "importmark",

@@ -14,7 +14,7 @@ export interface CommonSubsequence {
   readonly matches: readonly Match[];
 }
 
-/** Most pairs of bytes to compare. Other clients wait meanwhile. */
+/** The maximum number of pairs of bytes to compare. Other clients wait meanwhile. */
 const PAIRS_MAX = 32 * 1024 * 1024;
 
 /** Of several longest ones it finds the same as Redis. Without `wantsBytes` only the length. */

@@ -142,7 +142,10 @@ function randomKey(_args: Arguments, scope: Scope): Translation {
   });
 }
 
-/** `optionsAt`: the index of `LIMIT count`. Keys and values alternate in a list, also in RESP3, because their order matters. */
+/**
+ * `optionsAt`: the index of `LIMIT count`. Keys and values alternate in a list, also in RESP3, because their
+ * order matters.
+ */
 function listRange(
   args: Arguments,
   scope: Scope,

@@ -23,7 +23,10 @@ import { type CollectionRow, collectionCommands, integerFrom } from "./collectio
 const KEPT_BYTES_MAX = 1024 * 1024;
 /** A kept member counts with some bytes more than it has. */
 const BYTES_PER_MEMBER = 96;
-/** Larger inputs are merged instead of being collected in memory. Only the latter keeps the order of small sets. */
+/**
+ * Larger inputs are merged instead of being collected in memory. Only the latter keeps the order of small
+ * sets.
+ */
 const COLLECTED_BYTES_MAX = 4 * 1024 * 1024;
 
 export const SET_OPERATION_COMMANDS = collectionCommands("set", "set", [

@@ -13,7 +13,10 @@ export interface SetOptions extends ExpiryChange {
   readonly returnsOld: boolean;
 }
 
-/** Reads the options of SET, or those of MSETEX from the index `first` on. Like Redis, it checks the syntax before the time. */
+/**
+ * Reads the options of SET, or those of MSETEX from the index `first` on. Like Redis, it checks the syntax
+ * before the time.
+ */
 export function parseSetOptions(
   args: Arguments,
   clock: Pick<Clock, "wallMs">,

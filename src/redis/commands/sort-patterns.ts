@@ -9,7 +9,9 @@ export type SortPattern =
   | { readonly kind: "element" | "nothing" }
   | { readonly kind: "key"; readonly prefix: string; readonly suffix: string; readonly field?: Uint8Array };
 
-/** `#` is the element itself. Otherwise the element replaces the first `*`, and `->field` may follow the key. */
+/**
+ * `#` is the element itself. Otherwise the element replaces the first `*`, and `->field` may follow the key.
+ */
 export function parseSortPattern(argument: Uint8Array): SortPattern {
   const text = nameOfBytes(argument);
   if (text === "#") return { kind: "element" };

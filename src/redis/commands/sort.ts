@@ -40,7 +40,9 @@ interface Source {
 
 interface Weighted {
   readonly element: string;
-  /** With ALPHA, the weight is `text`, and `number` is -1 if it is missing. Otherwise the element breaks ties. */
+  /**
+   * With ALPHA, the weight is `text`, and `number` is -1 if it is missing. Otherwise the element breaks ties.
+   */
   readonly number: number;
   readonly text: string;
   readonly index: number;

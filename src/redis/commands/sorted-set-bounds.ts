@@ -16,8 +16,8 @@ const PLUS = 0x2b;
 const MINUS = 0x2d;
 
 /**
- * Parses two bounds, and returns a function that finds their ranks in a set with at least one member. In reverse, ranks count from the
- * highest member, and the upper score or member comes first.
+ * Parses two bounds, and returns a function that finds their ranks in a set with at least one member. In
+ * reverse, ranks count from the highest member, and the upper score or member comes first.
  */
 export function parseRange(
   kind: RangeKind,

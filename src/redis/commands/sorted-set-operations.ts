@@ -126,7 +126,10 @@ function* drain(heap: Heap<NamedScore>): Generator<ScoredMember, void> {
     yield { member: bytesOfName(top.name), score: top.score };
 }
 
-/** Parses `numkeys key ... options` from the index `at` on. As in Redis, a key of a wrong type is reported before a wrong option. */
+/**
+ * Parses `numkeys key ... options` from the index `at` on. As in Redis, a key of a wrong type is reported
+ * before a wrong option.
+ */
 function parseOperation(transaction: Transaction, args: Arguments, at: number, allowed: readonly Option[]) {
   const count = integer(args[at]!);
   if (count < 1)

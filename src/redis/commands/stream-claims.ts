@@ -33,7 +33,9 @@ const AUTOCLAIM_COUNT = 100;
 const AUTOCLAIM_COUNT_MAX = 2 ** 59;
 /** XAUTOCLAIM examines this many pending entries for each one that it may claim. */
 const ATTEMPTS_PER_CLAIM = 10;
-/** A larger COUNT has the same effect, because the command is not interrupted. Its cursor leads to the rest. */
+/**
+ * A larger COUNT has the same effect, because the command is not interrupted. Its cursor leads to the rest.
+ */
 const CLAIMS_MAX = 10_000;
 const BAD_COUNT = "ERR COUNT must be > 0";
 

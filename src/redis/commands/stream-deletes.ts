@@ -67,7 +67,9 @@ function parseDeletion(args: Arguments, first: number): Deletion {
   return { policy, ids };
 }
 
-/** With `owner`, only the entries that are pending in that group are affected, and it acknowledges them first. */
+/**
+ * With `owner`, only the entries that are pending in that group are affected, and it acknowledges them first.
+ */
 function deleteEntries(
   reply: Reply,
   stream: Stream | undefined,

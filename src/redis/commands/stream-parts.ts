@@ -12,7 +12,10 @@ import { type Reply, writeItems } from "../reply.ts";
 
 export const CONSUMER_CREATED = "xgroup-createconsumer";
 export const NONDETERMINISTIC = ["nondeterministic_output"];
-/** XREADGROUP and XAUTOCLAIM stop after about this many bytes, so that their writes and their reply fit into one transaction. */
+/**
+ * XREADGROUP and XAUTOCLAIM stop after about this many bytes, so that their writes and their reply fit into
+ * one transaction.
+ */
 export const DELIVERED_BYTES_MAX = 2 * 1024 * 1024;
 /** A consumer that finds nothing is marked as seen at most this often, so that polling rarely writes. */
 const SEEN_INTERVAL_MS = 1000;
@@ -20,8 +23,8 @@ const SEEN_INTERVAL_MS = 1000;
 const shownName = (name: Uint8Array): string => shownText(name, 1024);
 
 /**
- * What happens to an entry that a consumer group has not acknowledged. KEEPREF, the default, removes it and leaves it pending. DELREF
- * also ends that. ACKED keeps the entry.
+ * What happens to an entry that a consumer group has not acknowledged. KEEPREF, the default, removes it and
+ * leaves it pending. DELREF also ends that. ACKED keeps the entry.
  */
 export type Policy = "KEEPREF" | "DELREF" | "ACKED";
 export const POLICY_SYNTAX = "[KEEPREF | DELREF | ACKED]";
@@ -99,7 +102,10 @@ export function groupIn(stream: Stream, key: Uint8Array, name: Uint8Array): Grou
   );
 }
 
-/** Creates the consumer if necessary, calls `act`, and saves the stream if it has changed. `act` returns whether it changed the stream. */
+/**
+ * Creates the consumer if necessary, calls `act`, and saves the stream if it has changed. `act` returns
+ * whether it changed the stream.
+ */
 export function actAsConsumer(
   group: Group,
   name: Uint8Array,

@@ -5,7 +5,7 @@ import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 export interface ReadOptions {
   readonly keys: Arguments;
   readonly ids: Arguments;
-  /** The most entries per stream. */
+  /** The maximum number of entries per stream. */
   readonly count: number;
   /** `undefined`: the command does not block. */
   readonly timeoutMs: number | undefined;

@@ -38,9 +38,15 @@ interface Delivery {
   readonly fields: Uint8Array | undefined;
 }
 
-/** Each stream delivers at least one entry, however long. Beyond this total, its new entries wait for the next call. */
+/**
+ * Each stream delivers at least one entry, however long. Beyond this total, its new entries wait for the next
+ * call.
+ */
 const REPLY_BYTES_MAX = DELIVERED_BYTES_MAX + VALUE_BYTES_MAX;
-/** When earlier streams have used up `DELIVERED_BYTES_MAX`, the later ones share this much, so that a busy stream does not starve them. */
+/**
+ * When earlier streams have used up `DELIVERED_BYTES_MAX`, the later ones share this much, so that a busy
+ * stream does not starve them.
+ */
 const RESERVED_BYTES = DELIVERED_BYTES_MAX / 2;
 /** What an entry costs besides its fields and the name of its consumer. */
 const DELIVERY_BYTES = 128;

@@ -1,6 +1,7 @@
 /**
- * XNACK of Redis 8.8. Redis leaves a released entry without a consumer. Here every pending entry has one, so the consumer with the empty
- * name gets it, as in an imported stream. Its delivery time is 0, so every claim finds it idle for long enough.
+ * XNACK of Redis 8.8. Redis leaves a released entry without a consumer. Here every pending entry has one, so
+ * the consumer with the empty name gets it, as in an imported stream. Its delivery time is 0, so every claim
+ * finds it idle for long enough.
  */
 import type { Transaction } from "../../data/transaction.ts";
 import { NO_EVENT } from "../../data/transaction.ts";

@@ -10,7 +10,7 @@ export interface TrimOptions {
   /** MAXLEN, or the id of MINID. */
   threshold: number | StreamId | undefined;
   isApproximate: boolean;
-  /** The most entries to remove; 0: any number. */
+  /** The maximum number of entries to remove; 0: any number. */
   limit: number | undefined;
   policy: Policy | undefined;
   /** The rest belongs to XADD. */

@@ -3,7 +3,10 @@ import { getStringEntry } from "../../data/string.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { CommandError } from "../errors.ts";
 
-/** The value of a key, borrowed until the transaction is used again. Throws `DataError` if the key holds a collection. */
+/**
+ * The value of a key, borrowed until the transaction is used again. Throws `DataError` if the key holds a
+ * collection.
+ */
 export function getString(transaction: Transaction, key: Uint8Array): Uint8Array | undefined {
   return getStringEntry(transaction, key)?.value;
 }

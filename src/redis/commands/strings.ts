@@ -21,7 +21,10 @@ import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-condi
 
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
-/** No native request carries a condition on the value together with the other options. An older leader replies with a syntax error. */
+/**
+ * No native request carries a condition on the value together with the other options. An older leader replies
+ * with a syntax error.
+ */
 const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
 
 export const STRING_COMMANDS: readonly CommandRow[] = [
@@ -327,7 +330,10 @@ function setManyAndExpire(transaction: Transaction, args: Arguments, reply: Repl
   reply.integer(1);
 }
 
-/** Entries that are set atomically: all of them if they share a slot, else those of each shard, up to the size of a batch. */
+/**
+ * Entries that are set atomically: all of them if they share a slot, else those of each shard, up to the size
+ * of a batch.
+ */
 function batchesOf(entries: readonly KeyValue[], scope: Scope): readonly (readonly KeyValue[])[] {
   const first = slotOf(entries[0]!.key);
   if (entries.length <= BATCH_KEYS_MAX && entries.every(({ key }) => slotOf(key) === first)) return [entries];

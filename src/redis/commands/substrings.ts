@@ -107,7 +107,10 @@ function rangeCommand(name: string, summary: string): CommandRow {
   };
 }
 
-/** The range from `first` to `last` in something of `length`, where -1 is the end. It is empty if its start is behind its end. */
+/**
+ * The range from `first` to `last` in something of `length`, where -1 is the end. It is empty if its start is
+ * behind its end.
+ */
 export function rangeOf(first: number, last: number, length: number): readonly [start: number, end: number] {
   if (first < 0 && last < 0 && first > last) return [0, -1];
   const start = Math.max(0, first < 0 ? length + first : first);

@@ -24,7 +24,10 @@ export function conditionOption(argument: Uint8Array): ValueCondition["option"] 
   return OPTIONS.find((option) => option === name);
 }
 
-/** A missing key differs from every value. Throws `CommandError` if a value is compared with an invalid digest. */
+/**
+ * A missing key differs from every value. Throws `CommandError` if a value is compared with an invalid
+ * digest.
+ */
 export function conditionHolds({ option, operand }: ValueCondition, value: Uint8Array | undefined): boolean {
   const comparesDigest = option === "IFDEQ" || option === "IFDNE";
   const isEqual =

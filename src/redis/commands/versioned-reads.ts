@@ -1,6 +1,7 @@
 /**
- * The steps of MGET, EXISTS and TOUCH across groups. The client's node reads the keys of each group twice, and compares their versions
- * (`src/server/redis/connection/double-read.ts`). Clients cannot name these steps, which need the permissions of their command.
+ * The steps of MGET, EXISTS and TOUCH across groups. The client's node reads the keys of each group twice,
+ * and compares their versions (`src/server/redis/connection/double-read.ts`). Clients cannot name these
+ * steps, which need the permissions of their command.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { TransactionAborted } from "../../data/errors.ts";
@@ -11,7 +12,10 @@ import { type Command, internalCommand } from "../command.ts";
 import { keysFrom } from "../key-specs.ts";
 
 export interface VersionedRead {
-  /** Changes whenever one of the keys is written or expires. Replicas of a group may differ in it although their keys do not. */
+  /**
+   * Changes whenever one of the keys is written or expires. Replicas of a group may differ in it although
+   * their keys do not.
+   */
   readonly version: Uint8Array;
   readonly existing: number;
   /** Only for MGET. */
@@ -51,7 +55,10 @@ export function versionedRead(
   return [STEPS.find(({ command }) => command.name === name)!.name, known?.version ?? NO_VERSION, ...keys];
 }
 
-/** Returns `known` if the keys still have its version. The caller owns the result. `undefined`: the reply is an error. */
+/**
+ * Returns `known` if the keys still have its version. The caller owns the result. `undefined`: the reply is
+ * an error.
+ */
 export function decodeVersionedRead(
   reply: Uint8Array,
   known: VersionedRead | undefined,
@@ -66,7 +73,10 @@ export function decodeVersionedRead(
   return { version, existing: reader.uint(), values };
 }
 
-/** The version is the number of existing keys and their highest revision. Any write raises that above all earlier ones. */
+/**
+ * The version is the number of existing keys and their highest revision. Any write raises that above all
+ * earlier ones.
+ */
 function read(transaction: Transaction, args: Arguments, name: string): Uint8Array {
   const withValues = name === "mget";
   let revision = 0;

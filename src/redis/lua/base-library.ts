@@ -63,7 +63,10 @@ function parseUnsignedLong(text: string, base: number): number {
 
 const COLLECTOR_DEFAULT = 200;
 
-/** `collectgarbage`. The memory limit depends on the collector, so a script's settings are only reported back to it. */
+/**
+ * `collectgarbage`. The memory limit depends on the collector, so a script's settings are only reported back
+ * to it.
+ */
 export class CollectorSettings {
   readonly #values = { setpause: COLLECTOR_DEFAULT, setstepmul: COLLECTOR_DEFAULT };
 

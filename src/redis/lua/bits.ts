@@ -50,7 +50,10 @@ function result(stack: LuaStack, value: number): number {
 
 const DOUBLE = new DataView(new ArrayBuffer(8));
 
-/** An argument as a signed 32-bit integer. As in Redis, the addition rounds it and moves it to the low bits of a double. */
+/**
+ * An argument as a signed 32-bit integer. As in Redis, the addition rounds it and moves it to the low bits of
+ * a double.
+ */
 function argument(stack: LuaStack, index: number, name: string): number {
   stack.work.charge();
   DOUBLE.setFloat64(0, stack.checkNumber(index, name) + (2 ** 52 + 2 ** 51));

@@ -1,4 +1,7 @@
-/** Conversions from `double` as C compiles them for x86-64. Scripts see their results in Redis, also for values out of range. */
+/**
+ * Conversions from `double` as C compiles them for x86-64. Scripts see their results in Redis, also for
+ * values out of range.
+ */
 
 const LONG_MIN = -(2 ** 63);
 

@@ -9,7 +9,10 @@ import type { LuaReply } from "./lua-reply.ts";
 import type { LuaStack } from "./lua-values.ts";
 
 export interface ScriptCaller {
-  /** Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write. `allowsOom`: it may add data to a full keyspace. */
+  /**
+   * Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write.
+   * `allowsOom`: it may add data to a full keyspace.
+   */
   call(
     args: readonly Uint8Array[],
     reply: Reply,

@@ -2,8 +2,9 @@ import { FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX } from "../../../protocol/client
 import { BAD_NAME, SCRIPT_FLAGS } from "./shebang.ts";
 
 /**
- * The part of the prelude that defines `loadLibrary(code)`. It returns the list of registered functions, or nil and the error reply. While
- * a library loads, its only global is a reduced `redis`, which Valkey also names `server`. Afterwards it sees the globals of scripts.
+ * The part of the prelude that defines `loadLibrary(code)`. It returns the list of registered functions, or
+ * nil and the error reply. While a library loads, its only global is a reduced `redis`, which Valkey also
+ * names `server`. Afterwards it sees the globals of scripts.
  */
 export const FUNCTION_PRELUDE = `
 local FLAGS = {${SCRIPT_FLAGS.map((flag) => `['${flag}'] = true`).join(", ")}}

@@ -1,4 +1,7 @@
-/** A Lua 5.1 state that runs scripts and functions as Redis does. `docs/internals/decisions/lua-sandbox.md` describes the design. */
+/**
+ * A Lua 5.1 state that runs scripts and functions as Redis does. `docs/internals/decisions/lua-sandbox.md`
+ * describes the design.
+ */
 import type { RegisteredFunction } from "../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
@@ -79,7 +82,9 @@ export class LuaInterpreter {
   readonly #compile: number;
   readonly #loadLibrary: number;
   #running: RunningScript | undefined;
-  /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
+  /**
+   * The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory.
+   */
   needsReset = false;
 
   constructor(work: WorkMeter, random: Random, limits: ScriptLimits) {
@@ -112,7 +117,10 @@ export class LuaInterpreter {
     return !this.#saved.isEmpty;
   }
 
-  /** Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether it has undone anything. */
+  /**
+   * Keeps or undoes what the tentative calls have done to the variables of their libraries. Returns whether
+   * it has undone anything.
+   */
   endTentativeCalls(undoes: boolean): boolean {
     if (!this.hasTentativeCalls) return false;
     const reset = this.#limits.resetsVariables ? (sha: string): void => this.#unload(sha) : undefined;
@@ -229,7 +237,8 @@ export class LuaInterpreter {
 
   #function({ script, functionName }: ScriptRun): CompiledScript | Uint8Array {
     const { work } = this.#stack;
-    // Loading has a limit of its own. Otherwise the first call of a library that loads slowly could never succeed.
+    // Loading has a limit of its own. Otherwise the first call of a library that loads slowly could never
+    // succeed.
     const functions =
       this.#libraries.get(script.sha) ??
       work.measure(() => {

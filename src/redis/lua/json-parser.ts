@@ -35,7 +35,10 @@ const NUMBER = /[+-]?(?:0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:init
 /** The numbers among these that JSON does not allow. */
 const INVALID_NUMBER = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;
 
-/** Pushes the value of the first argument. It is built directly in Lua's heap, where it counts toward the memory limit. */
+/**
+ * Pushes the value of the first argument. It is built directly in Lua's heap, where it counts toward the
+ * memory limit.
+ */
 export function pushDecodedJson(stack: LuaStack, settings: JsonSettings): void {
   const bytes = stack.checkBytes(1, "decode");
   if (bytes.length >= 2 && (bytes[0] === 0 || bytes[1] === 0)) {

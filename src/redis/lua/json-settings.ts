@@ -7,7 +7,9 @@ import type { LuaStack } from "./lua-values.ts";
 export interface JsonSettings {
   /** An excessively sparse array becomes an object instead of an error. */
   convertsSparse: boolean;
-  /** An array is excessively sparse if its length exceeds both `sparseSafe` and `sparseRatio` times its items. */
+  /**
+   * An array is excessively sparse if its length exceeds both `sparseSafe` and `sparseRatio` times its items.
+   */
   sparseRatio: number;
   sparseSafe: number;
   encodeDepthMax: number;

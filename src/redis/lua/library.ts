@@ -6,7 +6,10 @@ import type { LuaStack } from "./lua-values.ts";
 export type HostFunction = (stack: LuaStack) => number;
 export type Library = Readonly<Record<string, HostFunction>>;
 
-/** Replaces a C function of Lua. `original` runs that function on the same stack, so its errors keep their text. */
+/**
+ * Replaces a C function of Lua. `original` runs that function on the same stack, so its errors keep their
+ * text.
+ */
 export type Override = (stack: LuaStack, original: () => number) => number;
 export type Overrides = Readonly<Record<string, Override>>;
 
@@ -31,7 +34,9 @@ export function overrideFunctions(stack: LuaStack, overrides: Overrides): void {
   }
 }
 
-/** Returns a C function pointer, which lives as long as the interpreter. A `LuaError` becomes an error of Lua. */
+/**
+ * Returns a C function pointer, which lives as long as the interpreter. A `LuaError` becomes an error of Lua.
+ */
 export function pointerTo(stack: LuaStack, implementation: HostFunction): number {
   const call = (): number => {
     try {

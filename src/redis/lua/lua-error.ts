@@ -1,7 +1,10 @@
 /** An error that Lua gets. */
 export class LuaError extends Error {
   override readonly name = "LuaError";
-  /** `text`: behind the line of the script that called, as from a function of Lua. `reply`: a table, as from a command. */
+  /**
+   * `text`: behind the line of the script that called, as from a function of Lua. `reply`: a table, as from a
+   * command.
+   */
   readonly form: "text" | "reply";
 
   constructor(message: string, form: "text" | "reply" = "text") {

@@ -10,9 +10,9 @@ const COUNT_HOOK = 8;
 const PEAK_FACTOR = 5;
 
 /**
- * Creates the Lua state of an instance, and limits the size of its reachable values. Lua 5.1 cannot collect garbage during an allocation. So an
- * allocation beyond the limit succeeds and sets a hook, which collects and measures before the next instruction. Allocations below
- * the limit do not leave WebAssembly.
+ * Creates the Lua state of an instance, and limits the size of its reachable values. Lua 5.1 cannot collect
+ * garbage during an allocation. So an allocation beyond the limit succeeds and sets a hook, which collects
+ * and measures before the next instruction. Allocations below the limit do not leave WebAssembly.
  */
 export class LuaHeap {
   readonly #instance: LuaInstance;

@@ -8,7 +8,10 @@ import { type Script, scriptOf } from "./script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 import { parseLibraryShebang } from "./shebang.ts";
 
-/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Run and check scripts within `WorkMeter.measure`. */
+/**
+ * Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Run and check
+ * scripts within `WorkMeter.measure`.
+ */
 export class LuaHost {
   readonly #work: WorkMeter;
   readonly #create: () => LuaInterpreter;
@@ -17,7 +20,8 @@ export class LuaHost {
   /** `random` seeds `math.random` for each script. */
   constructor(work: WorkMeter, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
     this.#work = work;
-    // The first interpreter of a process takes about 100 ms of CPU time to start, which is not the work of its first script.
+    // The first interpreter of a process takes about 100 ms of CPU time to start, which is not the work of
+    // its first script.
     this.#create = () => work.exempt(() => new LuaInterpreter(work, random, limits));
   }
 
@@ -30,7 +34,10 @@ export class LuaHost {
     return this.#interpreter?.hasTentativeCalls ?? false;
   }
 
-  /** See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of `WorkMeter.measure`. */
+  /**
+   * See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of
+   * `WorkMeter.measure`.
+   */
   endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;
   }

@@ -1,4 +1,7 @@
-/** An instance of the patched Lua binary. It has its own memory, and no access to files, processes or the environment. */
+/**
+ * An instance of the patched Lua binary. It has its own memory, and no access to files, processes or the
+ * environment.
+ */
 import { readFileSync } from "node:fs";
 import wasmFile from "wasmoon-lua5.1/dist/liblua5.1.wasm" with { type: "file" };
 import type { WorkMeter } from "../../data/work-meter.ts";
@@ -78,7 +81,9 @@ export class LuaInstance {
     return this.#functions[pointer]!;
   }
 
-  /** Emscripten's `setjmp`. Lua uses it for each protected call, and each time that it resumes a coroutine. */
+  /**
+   * Emscripten's `setjmp`. Lua uses it for each protected call, and each time that it resumes a coroutine.
+   */
   #runProtected(pointer: number, thread: number, data: number): void {
     const { module, runningThread } = this;
     const stackPointer = module.stackSave();
@@ -110,7 +115,10 @@ function unavailableImports(code: WebAssembly.Module): Record<string, () => neve
   return Object.fromEntries(WebAssembly.Module.imports(code).map(({ name }) => [name, unavailable(name)]));
 }
 
-/** A function table accepts only WebAssembly functions. A module that exports its import converts a JavaScript function to one. */
+/**
+ * A function table accepts only WebAssembly functions. A module that exports its import converts a JavaScript
+ * function to one.
+ */
 function wasmFunction(
   implementation: (...args: number[]) => unknown,
   parameters: number,

@@ -1,4 +1,6 @@
-/** The functions of Lua 5.1 that scripts need, as WebAssembly exports them. Strings are bytes in its memory. */
+/**
+ * The functions of Lua 5.1 that scripts need, as WebAssembly exports them. Strings are bytes in its memory.
+ */
 
 /** A pointer into the memory of the module, or a number of C. */
 type Pointer = number;
@@ -27,7 +29,10 @@ export interface LuaModule {
   lua_checkstack(state: Pointer, count: number): number;
   lua_concat(state: Pointer, count: number): void;
   lua_createtable(state: Pointer, items: number, fields: number): void;
-  /** Raises the value on top as an error. It does not return: an exception leaves the calling function of JavaScript. */
+  /**
+   * Raises the value on top as an error. It does not return: an exception leaves the calling function of
+   * JavaScript.
+   */
   lua_error(state: Pointer): never;
   lua_gc(state: Pointer, operation: number, argument: number): number;
   lua_isnumber(state: Pointer, index: number): number;
@@ -65,8 +70,9 @@ export const GLOBALS = -10_002;
 export const FIRST_UPVALUE = -10_003;
 
 /**
- * Offsets and sizes in Lua's structures, in bytes: `lua_State`, `global_State`, `TValue` and `TString`. They hold for the one build that `patchLua` accepts.
- * `lua-values.test.ts` compares them with Lua's own functions.
+ * Offsets and sizes in Lua's structures, in bytes: `lua_State`, `global_State`, `TValue` and `TString`. They
+ * hold for the one build that `patchLua` accepts. `lua-values.test.ts` compares them with Lua's own
+ * functions.
  */
 export const STATE_TOP = 8;
 export const STATE_BASE = 12;

@@ -1,6 +1,7 @@
 /**
- * The changes that Lua 5.1 needs to run the scripts of several users. They are applied to the WebAssembly binary of wasmoon-lua5.1
- * when it is loaded. `docs/internals/decisions/lua-sandbox.md` gives the reasons, and tells how to find these positions in another build.
+ * The changes that Lua 5.1 needs to run the scripts of several users. They are applied to the WebAssembly
+ * binary of wasmoon-lua5.1 when it is loaded. `docs/internals/decisions/lua-sandbox.md` gives the reasons,
+ * and tells how to find these positions in another build.
  */
 import { createHash } from "node:crypto";
 import { GLOBAL_HEAP_BYTES, STATE_GLOBAL } from "./lua-module.ts";
@@ -19,7 +20,10 @@ const FUNCTIONS = {
 /** The instruction of `luaD_precall` that loads the frame size for the stack check. */
 const FRAME_SIZE_OFFSET = 0xadc9;
 
-/** The host functions that the patches call: their slots after the end of the function table, and their type indexes. */
+/**
+ * The host functions that the patches call: their slots after the end of the function table, and their type
+ * indexes.
+ */
 export const CALLBACKS = {
   checkTime: { slot: 177, type: 12 },
   refuseWrite: { slot: 178, type: 12 },
@@ -27,7 +31,9 @@ export const CALLBACKS = {
   checkAllocation: { slot: 180, type: 4 },
 } as const;
 
-/** A table is read-only if it has this bit, which the garbage collector does not use, in its field `marked`. */
+/**
+ * A table is read-only if it has this bit, which the garbage collector does not use, in its field `marked`.
+ */
 export const READ_ONLY_FLAG = { offset: 5, bit: 0x80 } as const;
 
 /** Counts loop iterations. The program does not use the first kilobyte of its memory. */
@@ -64,7 +70,10 @@ function call(name: keyof typeof CALLBACKS, ...args: Code[]): Code {
   return [...args.flat(), ...constant(slot), 0x11, type, 0];
 }
 
-/** Lua's own hook runs only between instructions. This runs in every loop, also in the libraries and the compiler. */
+/**
+ * Lua's own hook runs only between instructions. This runs in every loop, also in the libraries and the
+ * compiler.
+ */
 const COUNT_ITERATION = [
   ...store(COUNTER_ADDRESS, [...load(COUNTER_ADDRESS), ...constant(1), ADD]),
   ...when([...load(COUNTER_ADDRESS), ...constant(ITERATIONS_PER_CHECK - 1), AND, IS_ZERO], call("checkTime")),
@@ -85,13 +94,19 @@ const CONVERT_LARGE_INTEGER = when(
 
 const isAboveThreshold = (bytes: Code): Code => [...bytes, ...load(HEAP_THRESHOLD_ADDRESS), ABOVE];
 const HEAP_BYTES = intField(intField(parameter(0), STATE_GLOBAL), GLOBAL_HEAP_BYTES);
-/** Every allocation is a call of `luaM_realloc_(state, block, bytesBefore, bytesAfter)`. The first test holds if the sum overflows. */
+/**
+ * Every allocation is a call of `luaM_realloc_(state, block, bytesBefore, bytesAfter)`. The first test holds
+ * if the sum overflows.
+ */
 const CHECK_ALLOCATION = when(
   [...isAboveThreshold(parameter(3)), ...isAboveThreshold([...HEAP_BYTES, ...parameter(3), ADD]), OR],
   [...call("checkAllocation", parameter(2), parameter(3)), DROP],
 );
 
-/** A variadic function copies its parameters on the stack, and Lua 5.1 reserves no room for the copy (CVE-2014-5461). */
+/**
+ * A variadic function copies its parameters on the stack, and Lua 5.1 reserves no room for the copy
+ * (CVE-2014-5461).
+ */
 const RESERVE_TWO_FRAMES = [...constant(2), MULTIPLY];
 
 const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
@@ -101,7 +116,10 @@ const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
   [FUNCTIONS.lua_tointeger, CONVERT_LARGE_INTEGER],
 ]);
 
-/** Returns the patched binary, and calls `onProgress` for each function. Throws if `binary` is not the expected build. */
+/**
+ * Returns the patched binary, and calls `onProgress` for each function. Throws if `binary` is not the
+ * expected build.
+ */
 export function patchLua(binary: Uint8Array, onProgress: () => void): Uint8Array {
   const found = createHash("sha256").update(binary).digest("hex");
   if (found !== SHA256) {

@@ -9,7 +9,10 @@ interface OpenTable {
   filled: number;
 }
 
-/** Pushes the reply of a command as one Lua value, by the conversion rules of Redis. `results.ts` converts in the other direction. */
+/**
+ * Pushes the reply of a command as one Lua value, by the conversion rules of Redis. `results.ts` converts in
+ * the other direction.
+ */
 export class LuaReply implements Reply {
   /** Set by `redis.setresp`. */
   protocolVersion: 2 | 3 = 2;

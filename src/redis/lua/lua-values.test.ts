@@ -1,4 +1,6 @@
-/** `LuaStack` and `LuaHeap` rely on the layout of Lua's structures. Lua's own functions must agree with them. */
+/**
+ * `LuaStack` and `LuaHeap` rely on the layout of Lua's structures. Lua's own functions must agree with them.
+ */
 import { expect, test } from "bun:test";
 import { WorkMeter } from "../../data/work-meter.ts";
 import { utf8 } from "../../lib/bytes.ts";

@@ -1,9 +1,10 @@
 /**
  * Values between JavaScript and Lua, on the stack of a Lua state.
  *
- * The stack is read directly from the instance's memory, and numbers, booleans and nil are written there. Whatever allocates or changes a
- * table calls Lua, which may move the stack or grow the memory. So no address of a stack slot and no view is kept across such a call.
- * Strings never move. Indexes are those of Lua's C API, but only `pushCopy` takes a pseudo-index.
+ * The stack is read directly from the instance's memory, and numbers, booleans and nil are written there.
+ * Whatever allocates or changes a table calls Lua, which may move the stack or grow the memory. So no address
+ * of a stack slot and no view is kept across such a call. Strings never move. Indexes are those of Lua's C
+ * API, but only `pushCopy` takes a pseudo-index.
  */
 
 import { TransactionAborted } from "../../data/errors.ts";
@@ -134,7 +135,8 @@ export class LuaStack {
   }
 
   /**
-   * Makes room for `count` more values. A function has room for 20. Lua does not check that, and would write over other memory.
+   * Makes room for `count` more values. A function has room for 20. Lua does not check that, and would write
+   * over other memory.
    */
   reserve(count: number): void {
     if (this.module.lua_checkstack(this.state, count) === 0)
@@ -215,7 +217,10 @@ export class LuaStack {
     return false;
   }
 
-  /** The number of fields of the table at `index`, and its largest key if all keys are positive 32-bit integers. */
+  /**
+   * The number of fields of the table at `index`, and its largest key if all keys are positive 32-bit
+   * integers.
+   */
   measureTable(index: number): { readonly count: number; readonly length: number | undefined } {
     let count = 0;
     let length = 0;
@@ -238,7 +243,9 @@ export class LuaStack {
     }
   }
 
-  /** Calls `visit` for each field of the table at `index`, with the index of its key. The value is behind it. */
+  /**
+   * Calls `visit` for each field of the table at `index`, with the index of its key. The value is behind it.
+   */
   eachField(index: number, visit: (key: number) => void): void {
     const { module, state } = this;
     this.reserve(4);
@@ -331,7 +338,10 @@ export class LuaStack {
     return this.type(index) === LUA_TYPE.string || this.module.lua_tolstring(this.state, index, 0) !== 0;
   }
 
-  /** Where the bytes of the string at `index` are in `instance.heap`, for as long as it is on the stack. It must be a string. */
+  /**
+   * Where the bytes of the string at `index` are in `instance.heap`, for as long as it is on the stack. It
+   * must be a string.
+   */
   textAddress(index: number): number {
     return this.#int(this.#slot(index)) + STRING_TEXT;
   }

@@ -79,7 +79,10 @@ function packTable(stack: LuaStack, index: number, depth: number, output: CodecO
   });
 }
 
-/** The length of something: in the first byte below `shortMax`, else behind the code for its one, two or four bytes. */
+/**
+ * The length of something: in the first byte below `shortMax`, else behind the code for its one, two or four
+ * bytes.
+ */
 function packLength(
   output: CodecOutput,
   length: number,
@@ -117,7 +120,10 @@ function offsetOf(stack: LuaStack, index: number, name: string): number {
   return stack.isAbsent(index) ? 0 : toLong(stack.checkNumber(index, name));
 }
 
-/** Pushes the next offset (-1 at the end) and up to `limit` values. If `offset` and `limit` are 0, it pushes all values and no offset. */
+/**
+ * Pushes the next offset (-1 at the end) and up to `limit` values. If `offset` and `limit` are 0, it pushes
+ * all values and no offset.
+ */
 function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number): number {
   stack.checkText(1, name);
   const length = stack.textLength(1);
@@ -139,7 +145,10 @@ function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number
   return count + 1;
 }
 
-/** Reads the string at index 1 in place, and builds values directly in Lua's heap, where they count toward the memory limit. */
+/**
+ * Reads the string at index 1 in place, and builds values directly in Lua's heap, where they count toward the
+ * memory limit.
+ */
 class MsgpackReader {
   readonly #stack: LuaStack;
   readonly #address: number;

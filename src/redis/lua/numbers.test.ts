@@ -1,4 +1,7 @@
-/** Library calls with random numbers must have the results of a real redis-server on x86-64. `RUNS` sets the calls per expression. */
+/**
+ * Library calls with random numbers must have the results of a real redis-server on x86-64. `RUNS` sets the
+ * calls per expression.
+ */
 import { expect, test } from "bun:test";
 import { testSeed } from "../../../test/support/seed.ts";
 import { startRedisServer } from "../../../test/support/server/redis-server.ts";

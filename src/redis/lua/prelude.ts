@@ -3,8 +3,9 @@ import { FUNCTION_PRELUDE } from "./function-prelude.ts";
 import { VARIABLES_PRELUDE } from "./variables-prelude.ts";
 
 /**
- * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes every table that scripts
- * can reach read-only. It returns the functions that run a script, compile one, load a library, and save and restore its variables.
+ * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes
+ * every table that scripts can reach read-only. It returns the functions that run a script, compile one, load
+ * a library, and save and restore its variables.
  */
 
 const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);

@@ -11,7 +11,10 @@ export interface CompiledFunction {
   readonly allowsOom: boolean;
 }
 
-/** Reads the list on top of the stack, which the prelude's `loadLibrary` has returned. The keys are the names in lower case. */
+/**
+ * Reads the list on top of the stack, which the prelude's `loadLibrary` has returned. The keys are the names
+ * in lower case.
+ */
 export function readFunctions(stack: LuaStack): Map<string, CompiledFunction> {
   const functions = new Map<string, CompiledFunction>();
   let bytes = 0;

@@ -9,7 +9,10 @@ import type { LuaStack } from "./lua-values.ts";
 /** A table that contains itself must end. Redis goes on for some thousand levels. */
 const DEPTH_MAX = 1000;
 
-/** Writes the value on top of the stack, and takes it. `scriptVersion`: the version of the protocol that the script has chosen. */
+/**
+ * Writes the value on top of the stack, and takes it. `scriptVersion`: the version of the protocol that the
+ * script has chosen.
+ */
 export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
   switch (stack.type(-1)) {
     case LUA_TYPE.string: {

@@ -9,14 +9,20 @@ const VALUES_MAX: Readonly<Record<DiscardRisk, number>> = { low: 40, high: 500 }
 /** After a discarded call, so many calls of its library get the higher limit. */
 const WARY_CALLS = 100;
 
-/** The variables of libraries as they were before calls that may be discarded. `variables-prelude.ts` makes the copies. */
+/**
+ * The variables of libraries as they were before calls that may be discarded. `variables-prelude.ts` makes
+ * the copies.
+ */
 export class SavedVariables {
   readonly #stack: LuaStack;
   readonly #save: number;
   readonly #end: number;
   /** By the hash of each library that was called: whether its copy is complete. */
   readonly #called = new Map<string, boolean>();
-  /** The functions whose last copy has failed. A call with a low risk makes a new attempt only after a discarded call. */
+  /**
+   * The functions whose last copy has failed. A call with a low risk makes a new attempt only after a
+   * discarded call.
+   */
   readonly #uncopied = new Set<number>();
   readonly #waryCallsLeft = new Map<string, number>();
 
@@ -31,7 +37,9 @@ export class SavedVariables {
     return this.#called.size === 0;
   }
 
-  /** Precedes a call of the function with this index in the registry. Returns whether the copy is complete. */
+  /**
+   * Precedes a call of the function with this index in the registry. Returns whether the copy is complete.
+   */
   save(library: string, reference: number, risk: DiscardRisk): boolean {
     if (this.#called.get(library) === false) return false;
     const callsLeft = this.#waryCallsLeft.get(library) ?? 0;
@@ -50,8 +58,8 @@ export class SavedVariables {
   }
 
   /**
-   * Drops the copies. With `restores`, it first undoes the calls, and returns whether that changed anything. A library without a copy keeps
-   * its variables, unless `reset` is given.
+   * Drops the copies. With `restores`, it first undoes the calls, and returns whether that changed anything.
+   * A library without a copy keeps its variables, unless `reset` is given.
    */
   end(restores: boolean, reset: ((library: string) => void) | undefined): boolean {
     const stack = this.#stack;

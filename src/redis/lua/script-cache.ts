@@ -3,7 +3,10 @@ import { type Script, scriptOf } from "./script.ts";
 const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 
-/** The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them again then. */
+/**
+ * The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them
+ * again then.
+ */
 export class ScriptCache {
   readonly #scripts = new Map<string, Script>();
   readonly #validate: (script: Script) => string | undefined;

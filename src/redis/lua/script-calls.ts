@@ -4,7 +4,8 @@
  *     local counter = KEYS[1]
  *     redis.call('SET', counter, ARGV[1])      [{ text: "SET" }, "key", "other"]
  *
- * The analysis ignores scopes: a variable holds a key only if all variables of its name do. It gives up on whatever it cannot follow.
+ * The analysis ignores scopes: a variable holds a key only if all variables of its name do. It gives up on
+ * whatever it cannot follow.
  */
 import { type Expression, type Identifier, type Node, parse } from "luaparse";
 import { parseShebang } from "./shebang.ts";
@@ -54,7 +55,9 @@ class Analysis {
   readonly #holdsKey = new Map<string, boolean>();
   /** The functions that get KEYS, and are taken for Lua's own. */
   readonly #builtIns = new Set<string>();
-  /** The calls of `ipairs(KEYS)` that head a loop. Elsewhere, such a call would hand the table to the script. */
+  /**
+   * The calls of `ipairs(KEYS)` that head a loop. Elsewhere, such a call would hand the table to the script.
+   */
   readonly #iterators = new Set<Node>();
   #isComplete = true;
 

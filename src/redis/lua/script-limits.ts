@@ -1,6 +1,9 @@
 import { TransactionAborted } from "../../data/errors.ts";
 
-/** `WorkMeter` limits the time of a script. Every JavaScript loop whose length a script controls must charge it. */
+/**
+ * `WorkMeter` limits the time of a script. Every JavaScript loop whose length a script controls must charge
+ * it.
+ */
 export interface ScriptLimits {
   /** The maximum size of the reachable Lua values, of a codec's output, and of a result. */
   readonly bytesMax: number;

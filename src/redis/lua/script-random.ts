@@ -9,7 +9,10 @@ const INCREMENT = 0xbn;
 const MASK = (1n << 48n) - 1n;
 const LARGEST = 2 ** 31 - 1;
 
-/** The random numbers of scripts. Each script starts from a new seed. After `math.randomseed`, it gets the same numbers as in Redis. */
+/**
+ * The random numbers of scripts. Each script starts from a new seed. After `math.randomseed`, it gets the
+ * same numbers as in Redis.
+ */
 export class ScriptRandom {
   readonly #seeds: Random;
   /** `undefined`: the script has not used the generator yet. */

@@ -1,4 +1,6 @@
-/** The first line of a script, such as `#!lua flags=no-writes`, or of a library, such as `#!lua name=queue`. */
+/**
+ * The first line of a script, such as `#!lua flags=no-writes`, or of a library, such as `#!lua name=queue`.
+ */
 import { FUNCTION_NAME_BYTES_MAX } from "../../../protocol/client/function-libraries.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 

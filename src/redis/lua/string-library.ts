@@ -31,7 +31,10 @@ export const STRING_OVERRIDES: Overrides = {
   },
 };
 
-/** The arguments from `first` to `last` are positions in a string. Unlike other integer arguments, they do not wrap at 32 bits. */
+/**
+ * The arguments from `first` to `last` are positions in a string. Unlike other integer arguments, they do not
+ * wrap at 32 bits.
+ */
 function withPositions(first: number, last: number): Override {
   return (stack, original) => {
     for (let index = first; index <= last; index++) {

@@ -1,4 +1,7 @@
-/** The library `struct` of scripts: numbers and strings as C lays them out in memory, on a processor with 64 bits. */
+/**
+ * The library `struct` of scripts: numbers and strings as C lays them out in memory, on a processor with 64
+ * bits.
+ */
 
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { toLong, toUnsignedLong } from "./c-integers.ts";

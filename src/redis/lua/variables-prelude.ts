@@ -1,11 +1,13 @@
 /**
  * The part of the prelude that undoes what function calls have done to the variables of their libraries.
  *
- * `saveVariables(library, callback, valuesMax)` copies the upvalues and tables that a function can reach, unless they are saved already. It
- * returns false if they hold more than `valuesMax` values, or a value with hidden state, such as a coroutine. It then drops all copies of
- * the library, because restoring a part could leave variables that contradict each other.
+ * `saveVariables(library, callback, valuesMax)` copies the upvalues and tables that a function can reach,
+ * unless they are saved already. It returns false if they hold more than `valuesMax` values, or a value with
+ * hidden state, such as a coroutine. It then drops all copies of the library, because restoring a part could
+ * leave variables that contradict each other.
  *
- * `endSaving(restores)` drops the copies. With `restores`, it first writes them back, and returns whether anything had changed.
+ * `endSaving(restores)` drops the copies. With `restores`, it first writes them back, and returns whether
+ * anything had changed.
  */
 export const VARIABLES_PRELUDE = `
 local savedByLibrary, isSaved, saved = {}, {}, nil

@@ -14,7 +14,10 @@ export class BuildLimit {
     this.#work = work;
   }
 
-  /** Reads all elements before it passes the first one on. Reading is cheap, so a refusal comes before the expensive work. */
+  /**
+   * Reads all elements before it passes the first one on. Reading is cheap, so a refusal comes before the
+   * expensive work.
+   */
   *take<Element>(elements: Iterable<Element>): Generator<Element, void> {
     const all: Element[] = [];
     for (const element of elements) {

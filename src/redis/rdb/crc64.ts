@@ -2,7 +2,9 @@
 
 export const CHECKSUM_BYTES = 8;
 
-/** Eight tables, each entry as its low and its high half. Table `n` is for a byte that `n` more bytes follow. */
+/**
+ * Eight tables, each entry as its low and its high half. Table `n` is for a byte that `n` more bytes follow.
+ */
 const TABLES = new Int32Array(8 * 512);
 for (let byte = 0; byte < 256; byte++) {
   let low = byte;

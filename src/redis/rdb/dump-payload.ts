@@ -1,4 +1,7 @@
-/** What DUMP returns and RESTORE takes: the type of a value, the value in RDB, the RDB version in two bytes, and a checksum in eight. */
+/**
+ * What DUMP returns and RESTORE takes: the type of a value, the value in RDB, the RDB version in two bytes,
+ * and a checksum in eight.
+ */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { CommandError } from "../errors.ts";
@@ -11,7 +14,10 @@ import { type RdbVersion, versionFor, writeValue } from "./value-writer.ts";
 
 export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 
-/** Redis 8.8 has 14, and Valkey 9 has 80. Later versions are accepted, because each new encoding gets a type of its own. */
+/**
+ * Redis 8.8 has 14, and Valkey 9 has 80. Later versions are accepted, because each new encoding gets a type
+ * of its own.
+ */
 const VERSION_MAX = 99;
 const FIRST_VALKEY_VERSION = 80;
 export const FOOTER_BYTES = 10;
@@ -25,8 +31,8 @@ export function* encodePayload(value: RdbValue, version: RdbVersion = 10): Gener
 }
 
 /**
- * Passes the value of a payload to `take`, which must read all of it, and returns the result. Throws `CommandError`, also for an `RdbError`
- * of `take`.
+ * Passes the value of a payload to `take`, which must read all of it, and returns the result. Throws
+ * `CommandError`, also for an `RdbError` of `take`.
  */
 export function decodePayload<Result>(payload: Uint8Array, take: (value: RdbValue) => Result): Result {
   const source = bodyOf(payload);

@@ -1,4 +1,7 @@
-/** Checks a whole RDB file before an import writes anything. A checksum at the end would otherwise reveal damage only after it was stored. */
+/**
+ * Checks a whole RDB file before an import writes anything. A checksum at the end would otherwise reveal
+ * damage only after it was stored.
+ */
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { viewOf } from "./byte-source.ts";
 import { CHECKSUM_BYTES } from "./crc64.ts";
@@ -13,7 +16,10 @@ const SLICE_BYTES = 256 * 1024;
 /** A primary ends a transfer with 40 random digits, and `redis-cli --rdb -` passes them on. */
 const TRANSFER_MARK = /^[0-9a-f]{40}$/;
 
-/** Yields the bytes of each slice; the usual check reads the file twice. Throws `RdbError` with the cause and, where it is known, the offset. */
+/**
+ * Yields the bytes of each slice; the usual check reads the file twice. Throws `RdbError` with the cause and,
+ * where it is known, the offset.
+ */
 export function* checkFile(file: ReadableFile): Generator<number, void> {
   const size = file.size();
   const { source, header } = yield* walk(file, false);
@@ -29,7 +35,8 @@ export function* checkFile(file: ReadableFile): Generator<number, void> {
   }
   expectEnd(source);
   if (stored !== 0n && (yield* checksumOfFile(file, end)) === stored) return;
-  // Decoding is the only check of a file that was saved with `rdbchecksum no`. It may also locate what the checksum has detected.
+  // Decoding is the only check of a file that was saved with `rdbchecksum no`. It may also locate what the
+  // checksum has detected.
   yield* walk(file, true);
   if (stored !== 0n) {
     malformed(

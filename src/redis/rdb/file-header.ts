@@ -1,4 +1,7 @@
-/** The start of an RDB file, and the opcodes that follow it. Any other byte in the place of an opcode is the `RDB_TYPE` of a key. */
+/**
+ * The start of an RDB file, and the opcodes that follow it. Any other byte in the place of an opcode is the
+ * `RDB_TYPE` of a key.
+ */
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { ByteSource } from "./byte-source.ts";
 import { RdbError } from "./value.ts";

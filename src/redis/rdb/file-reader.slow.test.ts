@@ -1,6 +1,7 @@
 /**
- * The files in `testdata` were saved by the servers in their names, after `everyEncoding(1, 8)` and two keys in database 20. Redis 6.2 ran with
- * LRU eviction, and Redis 8.8 with LFU and a module that saves settings. The newer servers also got the keys that the first test names.
+ * The files in `testdata` were saved by the servers in their names, after `everyEncoding(1, 8)` and two keys
+ * in database 20. Redis 6.2 ran with LRU eviction, and Redis 8.8 with LFU and a module that saves settings.
+ * The newer servers also got the keys that the first test names.
  */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";

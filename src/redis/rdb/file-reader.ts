@@ -1,4 +1,7 @@
-/** Reads the records of an RDB file of Redis 6.2 to 8 or Valkey 9 in order. Its memory does not grow with the file or with a value. */
+/**
+ * Reads the records of an RDB file of Redis 6.2 to 8 or Valkey 9 in order. Its memory does not grow with the
+ * file or with a value.
+ */
 import { LIBRARY_BYTES_MAX } from "../../../protocol/client/function-libraries.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -55,7 +58,9 @@ export class RdbFileReader {
     this.#input = new RdbInput(this.source, Number.POSITIVE_INFINITY);
   }
 
-  /** `undefined`: the records have ended, and the source is at the checksum. Throws `RdbError` with an offset. */
+  /**
+   * `undefined`: the records have ended, and the source is at the checksum. Throws `RdbError` with an offset.
+   */
   next(): RdbRecord | undefined {
     try {
       for (;;) {

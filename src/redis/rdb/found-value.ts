@@ -23,8 +23,9 @@ export interface FoundValue {
 }
 
 /**
- * Moves the input to the end of a value. The result is the value, or the reason why Flotilla cannot store it, so that a caller never writes
- * only the first part of a collection. Throws `RdbError` if the end cannot be found.
+ * Moves the input to the end of a value. The result is the value, or the reason why Flotilla cannot store it,
+ * so that a caller never writes only the first part of a collection. Throws `RdbError` if the end cannot be
+ * found.
  */
 export function findValue(input: RdbInput, type: number, isValkey: boolean): FoundValue | string {
   const { source } = input;

@@ -1,4 +1,7 @@
-/** The payload of FUNCTION DUMP and FUNCTION RESTORE: for each library an opcode and its code, then the footer of DUMP. */
+/**
+ * The payload of FUNCTION DUMP and FUNCTION RESTORE: for each library an opcode and its code, then the footer
+ * of DUMP.
+ */
 import { LIBRARIES_BYTES_MAX, LIBRARIES_MAX } from "../../../protocol/client/function-libraries.ts";
 import { BAD_FOOTER, bodyOf, withFooter } from "./dump-payload.ts";
 import { RdbInput, writeString } from "./primitives.ts";

@@ -58,7 +58,9 @@ function checked(deadlineMs: number): number {
   return deadlineMs < 0 ? malformed("the deadline of a field is negative") : fieldDeadlineOf(deadlineMs);
 }
 
-/** Limits a time to the range of `RdbField`. Valkey has deadlines of 63 bits, and Redis takes 0 for "none". */
+/**
+ * Limits a time to the range of `RdbField`. Valkey has deadlines of 63 bits, and Redis takes 0 for "none".
+ */
 export function fieldDeadlineOf(deadlineMs: number): number {
   return Math.min(Math.max(1, deadlineMs), FIELD_DEADLINE_MS_MAX);
 }

@@ -1,6 +1,6 @@
 /**
- * The listpack of Redis 7, which RDB stores as a string: its size in four bytes, the number of items in two, the items, and 0xff. Each item
- * is followed by its own size, for readers that go backwards.
+ * The listpack of Redis 7, which RDB stores as a string: its size in four bytes, the number of items in two,
+ * the items, and 0xff. Each item is followed by its own size, for readers that go backwards.
  *
  * | first byte | item |
  * |---|---|
@@ -66,7 +66,8 @@ export function encodeListpack(items: readonly PackedItem[]): Uint8Array {
     if (item instanceof Uint8Array) writeStringItem(writer, item);
     else writeIntegerItem(writer, item);
     const size = writer.length - start;
-    // Redis 7 expects a leading zero for the largest sizes that two and three bytes could hold. Redis 8.8 and Valkey 9 reject it.
+    // Redis 7 expects a leading zero for the largest sizes that two and three bytes could hold. Redis 8.8 and
+    // Valkey 9 reject it.
     const highest = size < 128 ? 0 : size < 16_383 ? 7 : size < 2_097_151 ? 14 : 21;
     writer.u8(size >> highest);
     for (let shift = highest - 7; shift >= 0; shift -= 7) writer.u8(128 | (size >> shift));

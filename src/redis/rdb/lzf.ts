@@ -3,7 +3,10 @@ import { malformed } from "./value.ts";
 /** A reference of three bytes stands for at most 264. */
 export const LZF_RATIO_MAX = 88;
 
-/** Expands LZF, which consists of literal runs and references to earlier output. The result must have `length` bytes. */
+/**
+ * Expands LZF, which consists of literal runs and references to earlier output. The result must have `length`
+ * bytes.
+ */
 export function decompress(packed: Uint8Array, length: number): Uint8Array {
   const result = new Uint8Array(length);
   let to = 0;

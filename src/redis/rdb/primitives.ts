@@ -57,7 +57,10 @@ export class RdbInput {
     return decompress(packed, length);
   }
 
-  /** Passes over a string without reading it. Returns its length, or that of its binary form if it is stored as an integer. */
+  /**
+   * Passes over a string without reading it. Returns its length, or that of its binary form if it is stored
+   * as an integer.
+   */
   skipString(): number {
     const first = this.source.byte();
     const stored =

@@ -58,7 +58,10 @@ function loadConsumer(group: Group, consumer: Consumer): RdbConsumer {
   return { ...consumer, pending };
 }
 
-/** The entries of a node share their field names, so a short payload can hold far more bytes than a transaction. */
+/**
+ * The entries of a node share their field names, so a short payload can hold far more bytes than a
+ * transaction.
+ */
 function* encodeEntries(entries: Iterable<RdbEntry>): Generator<[StreamId, Uint8Array], void> {
   let bytes = 0;
   for (const { id, fields } of entries) {

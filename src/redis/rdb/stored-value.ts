@@ -15,7 +15,9 @@ import { BuildLimit, checked } from "./build-limit.ts";
 import { fillStream, loadStream } from "./stored-stream.ts";
 import { malformed, type RdbField, type RdbHash, type RdbValue } from "./value.ts";
 
-/** The stored size of a collection. Its payload is built in memory, and must fit into a frame between nodes. */
+/**
+ * The stored size of a collection. Its payload is built in memory, and must fit into a frame between nodes.
+ */
 const LOADED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A value that was checked, but not written yet. */
@@ -23,7 +25,10 @@ export interface NewValue {
   save(event: string): void;
 }
 
-/** `undefined`: the key does not exist. A string is borrowed from the transaction. Throws `CommandError` beyond `bytesMax`. */
+/**
+ * `undefined`: the key does not exist. A string is borrowed from the transaction. Throws `CommandError`
+ * beyond `bytesMax`.
+ */
 export function loadValue(
   transaction: Transaction,
   key: Uint8Array,
@@ -56,8 +61,8 @@ export function loadValue(
 }
 
 /**
- * Reads all of `value`. Throws `RdbError` if it is malformed, and `CommandError` beyond the limits. `undefined`: all fields of a hash have
- * expired. `expectFieldExpiry` throws if fields may not get deadlines.
+ * Reads all of `value`. Throws `RdbError` if it is malformed, and `CommandError` beyond the limits.
+ * `undefined`: all fields of a hash have expired. `expectFieldExpiry` throws if fields may not get deadlines.
  */
 export function buildValue(
   transaction: Transaction,

@@ -1,4 +1,7 @@
-/** Reads a stream: its nodes, its counters, and its consumer groups. Each newer `RDB_TYPE` of a stream adds fields to the previous one. */
+/**
+ * Reads a stream: its nodes, its counters, and its consumer groups. Each newer `RDB_TYPE` of a stream adds
+ * fields to the previous one.
+ */
 
 import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -55,7 +58,9 @@ function readState(input: RdbInput, type: number, { length, firstId, topId }: Ex
   const entriesAdded = hasCounters ? safeInteger(input.uint64()) : length;
   if (entriesAdded < length) malformed("the stream has more entries than were added");
 
-  /** Without counters, only the position of a group at either end of the stream tells how much it has read. */
+  /**
+   * Without counters, only the position of a group at either end of the stream tells how much it has read.
+   */
   const entriesUpTo = (id: StreamId): number => {
     if (length === 0 || compareIds(id, firstId) < 0) return 0;
     if (compareIds(id, lastId) === 0) return length;
@@ -107,7 +112,10 @@ function readConsumers(input: RdbInput, type: number): RdbConsumer[] {
   return consumers;
 }
 
-/** XNACK leaves entries without a consumer. XPENDING of Redis 8.8 shows an empty name for them, so that consumer gets them. */
+/**
+ * XNACK leaves entries without a consumer. XPENDING of Redis 8.8 shows an empty name for them, so that
+ * consumer gets them.
+ */
 function withReleased(consumers: RdbConsumer[], released: RdbPending[]): RdbConsumer[] {
   if (released.length === 0) return consumers;
   const owner = consumers.find(({ name }) => name.length === 0) ?? {
@@ -120,7 +128,10 @@ function withReleased(consumers: RdbConsumer[], released: RdbPending[]): RdbCons
   return [{ ...owner, pending: owner.pending.concat(released) }, ...others];
 }
 
-/** Redis 8.6 remembers recent messages of each producer for the IDMP option of XADD, which Flotilla does not have. */
+/**
+ * Redis 8.6 remembers recent messages of each producer for the IDMP option of XADD, which Flotilla does not
+ * have.
+ */
 export function skipProducers(input: RdbInput): void {
   // Two settings precede the producers, and two statistics follow them.
   input.count();

@@ -12,9 +12,9 @@ const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
 
 /**
- * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has taken all elements, and the
- * state of a stream. Both this function and the iteration throw `RdbError`. `isValkey`: Valkey wrote the value, and gives type 22
- * another meaning than Redis does.
+ * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has
+ * taken all elements, and the state of a stream. Both this function and the iteration throw `RdbError`.
+ * `isValkey`: Valkey wrote the value, and gives type 22 another meaning than Redis does.
  */
 export function readValue(input: RdbInput, type: number, isValkey: boolean): RdbValue {
   const string = (): Uint8Array => input.string();

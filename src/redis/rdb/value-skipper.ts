@@ -1,4 +1,7 @@
-/** Finds the end of a value without decoding it. RDB does not store the size of a value, so each type needs its own rule. */
+/**
+ * Finds the end of a value without decoding it. RDB does not store the size of a value, so each type needs
+ * its own rule.
+ */
 import { ID_BYTES } from "../../data/stream/id.ts";
 import type { RdbInput } from "./primitives.ts";
 import { skipProducers } from "./stream-reader.ts";
@@ -9,7 +12,10 @@ const TIME_BYTES = 8;
 const SPECIAL_SCORES = 253;
 const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/** Returns the length of the longest string in the value, where a listpack counts as one string. Throws `RdbError`. */
+/**
+ * Returns the length of the longest string in the value, where a listpack counts as one string. Throws
+ * `RdbError`.
+ */
 export function skipValue(input: RdbInput, type: number, isValkey: boolean): number {
   if (type === RDB_TYPE.string) return input.skipString();
   // Valkey and Redis number their newer types independently.
@@ -128,7 +134,10 @@ function skipStream(input: RdbInput, type: number, string: () => void): void {
   if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
 }
 
-/** The number of elements, an optional insert position, and for each element its index, a tag, and a string or a number of 8 bytes. */
+/**
+ * The number of elements, an optional insert position, and for each element its index, a tag, and a string or
+ * a number of 8 bytes.
+ */
 function skipArray(input: RdbInput): void {
   const count = input.count();
   if (input.count() !== 0) input.count();

@@ -1,4 +1,7 @@
-/** Writes values in the plainest encodings that Redis 7.0 reads, or Redis 7.4 if a field has a deadline. Redis compacts them when it loads them. */
+/**
+ * Writes values in the plainest encodings that Redis 7.0 reads, or Redis 7.4 if a field has a deadline. Redis
+ * compacts them when it loads them.
+ */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
@@ -46,7 +49,10 @@ export function typeByteOf(value: RdbValue, version: RdbVersion): number {
   return version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
 }
 
-/** Writes one collection, which may come in several parts. The caller puts `count` between the start and the elements. */
+/**
+ * Writes one collection, which may come in several parts. The caller puts `count` between the start and the
+ * elements.
+ */
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
@@ -62,7 +68,8 @@ export class CollectionWriter {
   }
 
   writeStart(writer: ByteWriter): void {
-    // Redis stores deadlines relative to the earliest one, which is not known yet. With the base 1, they are absolute.
+    // Redis stores deadlines relative to the earliest one, which is not known yet. With the base 1, they are
+    // absolute.
     if (this.#hasDeadlines) writeLittleEndian(writer, 1, 8);
   }
 

@@ -3,8 +3,8 @@ import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 
 /**
- * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does not remember elements, so its
- * caller must reject duplicate fields and members.
+ * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does
+ * not remember elements, so its caller must reject duplicate fields and members.
  */
 export type RdbValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }

@@ -1,6 +1,7 @@
 /**
- * The ziplist, which the listpack replaced in Redis 7: its size and the offset of its last item in four bytes each, the number of items in
- * two, the items, and 0xff. Each item begins with the size of the previous one, and then a byte for its form.
+ * The ziplist, which the listpack replaced in Redis 7: its size and the offset of its last item in four bytes
+ * each, the number of items in two, the items, and 0xff. Each item begins with the size of the previous one,
+ * and then a byte for its form.
  */
 import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
 import type { PackedItem } from "./listpack.ts";

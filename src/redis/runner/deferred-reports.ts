@@ -8,9 +8,10 @@ const REPORT_BYTES = 1024;
 const SHORTENED_BYTES = 128;
 
 /**
- * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of making them, so that
- * statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step has very many or very large reports, it calls `makeFinal`, and makes
- * them at once if that returns `true`. Otherwise MONITOR shows only the beginning of further long arguments.
+ * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of
+ * making them, so that statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step
+ * has very many or very large reports, it calls `makeFinal`, and makes them at once if that returns `true`.
+ * Otherwise MONITOR shows only the beginning of further long arguments.
  */
 export function withDeferredReports(
   node: RunnerDependencies,
@@ -67,7 +68,10 @@ function shortened(argument: Uint8Array): Uint8Array {
   return new Uint8Array(argument.subarray(0, SHORTENED_BYTES));
 }
 
-/** The node, for a query that has reported in an earlier request. The ACL log still gets its denials, because any client may claim that. */
+/**
+ * The node, for a query that has reported in an earlier request. The ACL log still gets its denials, because
+ * any client may claim that.
+ */
 export function withoutReports(node: RunnerDependencies): RunnerDependencies {
   const ignore = (): void => {};
   return {

@@ -50,7 +50,10 @@ const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
 const STAR = 0x2a;
-/** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
+/**
+ * Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of
+ * ordinary commands completes.
+ */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
 
@@ -69,8 +72,8 @@ export class Execution implements Environment, ScriptCaller {
   /** What the last command waits for. */
   wait: Wait | undefined;
   /**
-   * The remaining steps of a paused read. If this is set, `run` continues the read instead of starting the command. If the read pauses
-   * again, `run` stores it here.
+   * The remaining steps of a paused read. If this is set, `run` continues the read instead of starting the
+   * command. If the read pauses again, `run` stores it here.
    */
   paused: Resumable | undefined;
   /** Set for each step if the client tracks keys. */
@@ -118,8 +121,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a read pauses at the end of its
-   * slice; see `sliceOf`.
+   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a
+   * read pauses at the end of its slice; see `sliceOf`.
    */
   run(args: Arguments, nesting: "multi" | undefined, pauseBytes?: number): void {
     const { output } = this;
@@ -151,8 +154,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Must follow each step, however it ends. Returns the error for which a step of an import must be rolled back. The commands after the
-   * failed one have still run, so that the coordinator learns all the data that they need.
+   * Must follow each step, however it ends. Returns the error for which a step of an import must be rolled
+   * back. The commands after the failed one have still run, so that the coordinator learns all the data that
+   * they need.
    */
   endStep(): string | undefined {
     if (this.#import === undefined) return undefined;
@@ -216,8 +220,9 @@ export class Execution implements Environment, ScriptCaller {
     const { scope } = this.#transaction;
     let { discardRisk } = this;
     if (functionName !== undefined && scope.mayMiss) {
-      // A function may change the variables of its library, and a copy of them is expensive. So it usually waits for the disk, unless
-      // lookups have missed lately. Its declared keys are then fetched before it starts.
+      // A function may change the variables of its library, and a copy of them is expensive. So it usually
+      // waits for the disk, unless lookups have missed lately. Its declared keys are then fetched before it
+      // starts.
       if (scope.isCold) for (const key of keys) this.#fetch(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";
@@ -255,8 +260,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern may not, if it could meet a lock or a key of another
-   * group. It might do so after a part of its reply was sent, and could then not start again.
+   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern may not, if it could meet a
+   * lock or a key of another group. It might do so after a part of its reply was sent, and could then not
+   * start again.
    */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
@@ -267,7 +273,10 @@ export class Execution implements Environment, ScriptCaller {
     );
   }
 
-  /** Returns the error of a command that failed. The caller then discards what the command has written to `reply`. */
+  /**
+   * Returns the error of a command that failed. The caller then discards what the command has written to
+   * `reply`.
+   */
   #dispatch(
     command: Command,
     args: Arguments,
@@ -285,7 +294,8 @@ export class Execution implements Environment, ScriptCaller {
       return permissionError(missing, this.user!);
     }
     if (command.mayAddData && !allowsOom) this.#transaction.expectRoom();
-    // The client's connection counts top-level commands in the statistics. Only those within MULTI or a script are counted here.
+    // The client's connection counts top-level commands in the statistics. Only those within MULTI or a
+    // script are counted here.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node, work } = this;
     if (nesting === "lua" && node.isMonitored())
@@ -314,7 +324,8 @@ export class Execution implements Environment, ScriptCaller {
     const { execute, translate } = command;
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
-        // A key of another shard must fail the command before its first write. Outside of scripts, `enterStep` has checked that.
+        // A key of another shard must fail the command before its first write. Outside of scripts,
+        // `enterStep` has checked that.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
       if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
@@ -328,7 +339,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
-      // A miss may interrupt a write halfway. The step will be discarded, but its later commands must not see a broken collection.
+      // A miss may interrupt a write halfway. The step will be discarded, but its later commands must not see
+      // a broken collection.
       if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
@@ -372,7 +384,8 @@ export class Execution implements Environment, ScriptCaller {
       const isSkipped =
         series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
       if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
-      // After this error, the client's node reads the keys of an MGET one by one, and writes the reply as fast as the client reads it.
+      // After this error, the client's node reads the keys of an MGET one by one, and writes the reply as
+      // fast as the client reads it.
       if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
@@ -385,7 +398,8 @@ export class Execution implements Environment, ScriptCaller {
 
   #request(request: NativeRequest, nesting: Nesting | undefined): ClientResponse {
     if (request.kind === "count") broken("a transaction must count its keys with a scan");
-    // Check the permissions again for the request, because the arguments of a command such as SCAN do not name the keys that it reads.
+    // Check the permissions again for the request, because the arguments of a command such as SCAN do not
+    // name the keys that it reads.
     const denial = this.#permissions && authorizeKeys(this.#permissions, request, true);
     if (denial !== undefined) {
       this.#logDenial(denial, nesting);
@@ -423,7 +437,10 @@ function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";
 }
 
-/** Compares a hexadecimal script hash with `sha`, which is in lower case. It ignores the case of `hash`, and allocates no string. */
+/**
+ * Compares a hexadecimal script hash with `sha`, which is in lower case. It ignores the case of `hash`, and
+ * allocates no string.
+ */
 function isSameHash(sha: string, hash: Uint8Array): boolean {
   for (let i = 0; i < hash.length; i++) {
     const byte = hash[i]!;

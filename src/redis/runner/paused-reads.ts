@@ -15,13 +15,19 @@ export interface PausedRead {
 const READS_MAX = 4096;
 /** A read that is not continued within this time releases its snapshot. */
 const IDLE_MS_MAX = 30_000;
-/** The same at `READS_MAX`. A node abandons a read whenever it drops the first part, as it does to keep a pipeline in order. */
+/**
+ * The same at `READS_MAX`. A node abandons a read whenever it drops the first part, as it does to keep a
+ * pipeline in order.
+ */
 const CROWDED_IDLE_MS_MAX = 5_000;
 
 /** A read may hold this much memory, whatever the others hold. */
 const SMALL_READ_BYTES = 1024 * 1024;
 
-/** The long reads that wait for their client's node to request the next part. Each cursor is valid once, so a repeated request skips no part. */
+/**
+ * The long reads that wait for their client's node to request the next part. Each cursor is valid once, so a
+ * repeated request skips no part.
+ */
 export class PausedReads {
   readonly #clock: Pick<Clock, "nowMs" | "timer">;
   readonly #random: Random;
@@ -44,8 +50,8 @@ export class PausedReads {
   }
 
   /**
-   * Throws `TransactionAborted` if the node has no memory for a read that has grown to `heldBytes`. Reads take their memory before their
-   * reply begins, so the client gets the error.
+   * Throws `TransactionAborted` if the node has no memory for a read that has grown to `heldBytes`. Reads
+   * take their memory before their reply begins, so the client gets the error.
    */
   admit(heldBytes: number): void {
     if (heldBytes <= SMALL_READ_BYTES || this.#heldBytes <= this.#heldBytesMax) return;
@@ -64,7 +70,10 @@ export class PausedReads {
     return cursor;
   }
 
-  /** Makes the transaction read from the snapshot, which the caller then owns. `undefined`: the read must start again. */
+  /**
+   * Makes the transaction read from the snapshot, which the caller then owns. `undefined`: the read must
+   * start again.
+   */
   take(cursor: number, user: string | undefined, transaction: Transaction): PausedRead | undefined {
     const read = this.#reads.get(cursor);
     if (read === undefined || read.user !== user || !read.snapshot.resume(transaction)) return undefined;

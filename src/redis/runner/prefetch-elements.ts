@@ -3,13 +3,16 @@ import type { ShardScope } from "../../data/transaction.ts";
 import { commandOf, type RunnerDependencies } from "./dependencies.ts";
 import type { Execution } from "./execution.ts";
 
-/** Below the number of misses after which a step waits for the disk. The next run fetches the pages of further elements. */
+/**
+ * Below the number of misses after which a step waits for the disk. The next run fetches the pages of further
+ * elements.
+ */
 const MISSES_MAX = 1000;
 
 /**
- * Starts the fetches for all elements of a step that has missed a page, such as an HMGET of many fields. A command ends at its first miss,
- * and would need a run for each page. So this executes it once for each element alone. The caller discards the writes and the replies, and
- * the execution must report nothing.
+ * Starts the fetches for all elements of a step that has missed a page, such as an HMGET of many fields. A
+ * command ends at its first miss, and would need a run for each page. So this executes it once for each
+ * element alone. The caller discards the writes and the replies, and the execution must report nothing.
  */
 export function prefetchElements(
   step: Step,

@@ -1,4 +1,7 @@
-/** Each request for a part of a long read repeats all its arguments, so the number of parts must not grow with them. */
+/**
+ * Each request for a part of a long read repeats all its arguments, so the number of parts must not grow with
+ * them.
+ */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { type MemoryNode, startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
@@ -16,7 +19,10 @@ afterEach(async () => {
   await Promise.all(nodes.map(({ node }) => node.stop()));
 });
 
-/** Returns the reply of a read, and how often it has paused. The time advances only by `stepMs` for each step of the read. */
+/**
+ * Returns the reply of a read, and how often it has paused. The time advances only by `stepMs` for each step
+ * of the read.
+ */
 async function read(
   command: readonly string[],
   stepMs: number,

@@ -1,18 +1,23 @@
 /**
- * The runner executes Redis commands on the leader of a group. The shard passes it a `call` (a write) or a `query` (a read) together with a
- * transaction, and treats the commands and the result as opaque bytes.
+ * The runner executes Redis commands on the leader of a group. The shard passes it a `call` (a write) or a
+ * `query` (a read) together with a transaction, and treats the commands and the result as opaque bytes.
  *
- * A request holds a pipeline of steps. A step is a command, a script or a MULTI block. It is atomic and has one reply. For example, the call
- * `[INCR a], [HSET a f v], [INCR a]` has the replies `:1`, `-WRONGTYPE ...` and `:2`, and its writes become one log record. For each step:
+ * A request holds a pipeline of steps. A step is a command, a script or a MULTI block. It is atomic and has
+ * one reply. For example, the call `[INCR a], [HSET a f v], [INCR a]` has the replies `:1`, `-WRONGTYPE ...`
+ * and `:2`, and its writes become one log record. For each step:
  *
  * 1. `enterStep` checks that the group holds the keys.
- * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within the limits of work.
- * 3. If the step exceeds a limit, the runner rolls it back and replies with an error. The other steps keep their writes.
- * 4. If the step meets a lock, a key of another group or data that is not in memory, the runner rolls it back and ends the pipeline before it. If it is the first step,
- *    the request fails with that obstacle: the shard then waits for the lock or the disk, or the client's node sends the step to the coordinator.
+ * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within
+ *    the limits of work.
+ * 3. If the step exceeds a limit, the runner rolls it back and replies with an error. The other steps keep
+ *    their writes.
+ * 4. If the step meets a lock, a key of another group or data that is not in memory, the runner rolls it back
+ *    and ends the pipeline before it. If it is the first step, the request fails with that obstacle: the
+ *    shard then waits for the lock or the disk, or the client's node sends the step to the coordinator.
  *
- * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner never waits: a blocking command
- * is registered with `Waiters`, a long read is kept in `PausedReads`, and both continue with a new request.
+ * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner
+ * never waits: a blocking command is registered with `Waiters`, a long read is kept in `PausedReads`, and
+ * both continue with a new request.
  */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
@@ -56,15 +61,18 @@ import { Waiters } from "./waiters.ts";
 /** A pipeline ends after this time, so that other clients get their turn. */
 const PIPELINE_MS_MAX = 5;
 /**
- * The limit is higher at the coordinator. There the rest of a pipeline would have to wait for the next batch, which takes several commits
- * in several groups.
+ * The limit is higher at the coordinator. There the rest of a pipeline would have to wait for the next batch,
+ * which takes several commits in several groups.
  */
 const COORDINATED_PIPELINE_MS_MAX = 50;
 /** The log stores the replies of a call. A read with a longer reply is left for a request of its own. */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
-/** A MULTI block continues after a miss, so that the pages of its commands are fetched together, up to this many. */
+/**
+ * A MULTI block continues after a miss, so that the pages of its commands are fetched together, up to this
+ * many.
+ */
 const MULTI_MISSES_MAX = 128;
 const MUST_DIVIDE = errorResponse(
   "CROSS_SHARD",
@@ -76,16 +84,19 @@ export class RedisRunner implements CommandRunner {
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
   /**
-   * What the current step will report to statistics, MONITOR and the like. If a step may meet an obstacle and run again, its reports are
-   * held back here, so that it counts only once.
+   * What the current step will report to statistics, MONITOR and the like. If a step may meet an obstacle and
+   * run again, its reports are held back here, so that it counts only once.
    */
   readonly #reports: (() => void)[] = [];
-  /** The random numbers of the current request. The coordinator supplies its own, so that a repeated run gets the same ones. */
+  /**
+   * The random numbers of the current request. The coordinator supplies its own, so that a repeated run gets
+   * the same ones.
+   */
   #random: Random;
   #lua: LuaHost | undefined;
   /**
-   * The leader's cache of scripts, which the client's node has already validated. Only that node's cache decides whether a client gets
-   * NOSCRIPT, so SCRIPT FLUSH need not clear this one.
+   * The leader's cache of scripts, which the client's node has already validated. Only that node's cache
+   * decides whether a client gets NOSCRIPT, so SCRIPT FLUSH need not clear this one.
    */
   readonly #scripts = new ScriptCache(() => undefined);
   readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
@@ -236,7 +247,8 @@ export class RedisRunner implements CommandRunner {
         execution.paused = undefined;
         execution.endStep();
         execution.rollBack();
-        // The sender may have chosen the coordinator only to keep the order of its commands. The step's own group has higher limits.
+        // The sender may have chosen the coordinator only to keep the order of its commands. The step's own
+        // group has higher limits.
         if (
           abort.error === "TOO_LARGE" &&
           trial !== undefined &&
@@ -275,14 +287,16 @@ export class RedisRunner implements CommandRunner {
       request.kind === "query"
         ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
         : undefined;
-    // A step at the coordinator names no log record, because the records of the participants also hold the writes of other clients.
+    // A step at the coordinator names no log record, because the records of the participants also hold the
+    // writes of other clients.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
 
   /**
-   * The dependencies for the steps, with deferred reports if a step may run again. A single command in a group needs no deferral, because
-   * it meets its obstacles before it reports anything, unless it reads several keys from the disk. That keeps the most frequent request cheap.
+   * The dependencies for the steps, with deferred reports if a step may run again. A single command in a
+   * group needs no deferral, because it meets its obstacles before it reports anything, unless it reads
+   * several keys from the disk. That keeps the most frequent request cheap.
    */
   #nodeFor({ steps, isRepeat }: Pipeline, scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
     const node = isRepeat ? withoutReports(this.#node) : this.#node;
@@ -332,8 +346,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Stores a read that has paused, and returns which part of its reply this is. `undefined`: the reply is not in parts, or it is an error,
-   * which replaces the earlier parts.
+   * Stores a read that has paused, and returns which part of its reply this is. `undefined`: the reply is not
+   * in parts, or it is an error, which replaces the earlier parts.
    */
   #pause(
     { paused, user }: Execution,

@@ -1,4 +1,7 @@
-/** Executes a request in the single-step form of version 0.2.0 as a pipeline, and gives it the result that its sender expects. */
+/**
+ * Executes a request in the single-step form of version 0.2.0 as a pipeline, and gives it the result that its
+ * sender expects.
+ */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { type CallResult, isMultiBlock, type Pipeline } from "../../../protocol/client/call-codec.ts";
 import { callerOf } from "../../../protocol/client/caller.ts";

@@ -8,8 +8,9 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
 /**
  * Confines `scope` to the shards that a step may use, before the step writes anything.
  *
- * Returns `false` if the sender must route or divide the step again, because a split has moved its keys to another group. Throws
- * `DataError` if a key is locked (BLOCKED), or if no single group can execute the step (CROSS_SHARD).
+ * Returns `false` if the sender must route or divide the step again, because a split has moved its keys to
+ * another group. Throws `DataError` if a key is locked (BLOCKED), or if no single group can execute the step
+ * (CROSS_SHARD).
  */
 export function enterStep(scope: ShardScope, step: Step, isFirst: boolean, commands: CommandFinder): boolean {
   if (isMultiBlock(step)) return enterAtomicStep(scope, keysOfStep(step, commands), isFirst);

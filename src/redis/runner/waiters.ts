@@ -1,10 +1,12 @@
 /**
  * The blocked clients of all nodes that wait for keys which this node leads.
  *
- * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated, a wrong wake-up is harmless,
- * and no element is ever taken for a client that has left (`docs/internals/decisions/blocking-commands.md`).
+ * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated,
+ * a wrong wake-up is harmless, and no element is ever taken for a client that has left
+ * (`docs/internals/decisions/blocking-commands.md`).
  *
- * A command whose keys belong to several groups runs at the coordinator. It has one waiter for each key, at that key's leader (`follow`).
+ * A command whose keys belong to several groups runs at the coordinator. It has one waiter for each key, at
+ * that key's leader (`follow`).
  */
 import type { Ticket } from "../../../protocol/client/call-codec.ts";
 import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
@@ -61,7 +63,10 @@ export class Waiters {
     this.#deps = deps;
   }
 
-  /** The place in the order of arrival of a command that blocks at the log time `nowMs`. A repeated one keeps it, also at another leader. */
+  /**
+   * The place in the order of arrival of a command that blocks at the log time `nowMs`. A repeated one keeps
+   * it, also at another leader.
+   */
   orderOf(ticket: Ticket, nowMs: number): number {
     this.#lastOrder = Math.max(this.#lastOrder + 1, nowMs * 1000);
     return ticket.order || this.#lastOrder;
@@ -125,7 +130,10 @@ export class Waiters {
     }
   }
 
-  /** Wakes the consumers that a write has made ready. It is not committed yet, but their commands will follow it in the log. */
+  /**
+   * Wakes the consumers that a write has made ready. It is not committed yet, but their commands will follow
+   * it in the log.
+   */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void {
     const released = this.#released;
     if (released.length > 0) this.#released = [];

@@ -10,7 +10,10 @@ import { ALL_KEYS, scanListed, scanRange } from "./scan.ts";
 /** Yields one request at a time, and resumes with its response. */
 type Counting = Generator<Count | Scan, void, never>;
 
-/** On a slow disk, each request in flight may block a node for some milliseconds. The last one must not time out meanwhile. */
+/**
+ * On a slow disk, each request in flight may block a node for some milliseconds. The last one must not time
+ * out meanwhile.
+ */
 const IN_FLIGHT_MAX = 16;
 
 export function countSeries(scope: Scope): RequestSeries {

@@ -8,7 +8,10 @@ interface Run {
   next: number;
 }
 
-/** Keys that are added shard by shard, as a list in their order. They are merged while the reply is written, not all at once. */
+/**
+ * Keys that are added shard by shard, as a list in their order. They are merged while the reply is written,
+ * not all at once.
+ */
 export class MergedKeys implements ListItems {
   readonly #runs = new Heap<Run>((a, b) => compareBytes(a.keys[a.next]!, b.keys[b.next]!));
   #last: Run | undefined;

@@ -1,18 +1,20 @@
 /**
- * The cursors of SCAN. Redis clients expect a number, but a scan here continues after a key. So the number stands for a shard and the
- * last key that was returned. It is below 2^53, because some clients turn it into a floating point number.
+ * The cursors of SCAN. Redis clients expect a number, but a scan here continues after a key. So the number
+ * stands for a shard and the last key that was returned. It is below 2^53, because some clients turn it into
+ * a floating point number.
  *
  * | bits | content |
  * |---|---|
  * | 10, the highest | the shard |
  * | 43 | a hash of the last key; 0 is the beginning of the shard, so cursor 0 is the beginning of all keys |
  *
- * In the cursors of the first release, which may still run on other nodes, the hash has ten more bits at its upper end.
+ * In the cursors of the first release, which may still run on other nodes, the hash has ten more bits at its
+ * upper end.
  *
- * The node that returned a cursor remembers its key. For any other node, and for this one after a restart or much later, the
- * hash is enough: the scan searches the shard for the key with that hash and continues after it. If the key was deleted, the
- * whole shard is scanned again. Keys may then be returned twice, but none that existed throughout is missed, which is what
- * SCAN promises.
+ * The node that returned a cursor remembers its key. For any other node, and for this one after a restart or
+ * much later, the hash is enough: the scan searches the shard for the key with that hash and continues after
+ * it. If the key was deleted, the whole shard is scanned again. Keys may then be returned twice, but none
+ * that existed throughout is missed, which is what SCAN promises.
  */
 import { xxh64 } from "../../lib/hash.ts";
 
@@ -41,7 +43,9 @@ export class ScanCursors {
   readonly #keys = new Map<bigint, Uint8Array>();
   #bytes = 0;
 
-  /** `keysMax`, `bytesMax`: most keys to remember, and their length in all. The oldest are forgotten first. */
+  /**
+   * `keysMax`, `bytesMax`: most keys to remember, and their length in all. The oldest are forgotten first.
+   */
   constructor(keysMax: number, bytesMax = 16 * 1024 * 1024) {
     this.#keysMax = keysMax;
     this.#bytesMax = bytesMax;
@@ -63,7 +67,10 @@ export class ScanCursors {
     return cursor;
   }
 
-  /** The position of a cursor, as often as it is asked for: a client may lose a reply. `undefined`: `cursor` is not valid. */
+  /**
+   * The position of a cursor, as often as it is asked for: a client may lose a reply. `undefined`: `cursor`
+   * is not valid.
+   */
   positionOf(cursor: bigint): ScanPosition | HashedPosition | undefined {
     if (cursor < 0n || cursor >= OLD_CURSOR_END) return undefined;
     const hashBits = cursor < CURSOR_END ? HASH_BITS : OLD_HASH_BITS;

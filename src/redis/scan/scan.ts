@@ -1,4 +1,7 @@
-/** Scans as generators: they yield a request and resume with its page, so one implementation serves connections and transactions. */
+/**
+ * Scans as generators: they yield a request and resume with its page, so one implementation serves
+ * connections and transactions.
+ */
 import type { ShardId } from "../../../protocol/ids.ts";
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
@@ -13,7 +16,9 @@ export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
 type Keep = (bytes: Uint8Array) => Uint8Array;
 
 export const ALL_KEYS: KeyRange = { start: new Uint8Array(0), end: undefined };
-/** The most shards that one SCAN reads. If they have no matching keys, it returns only a cursor. */
+/**
+ * The maximum number of shards that one SCAN reads. If they have no matching keys, it returns only a cursor.
+ */
 const SCANNED_SHARDS_MAX = 64;
 
 /** The requests of a generator that returns the reply. */
@@ -56,8 +61,8 @@ interface RangeOptions extends KeyRange {
 }
 
 /**
- * Visits borrowed entries in key order, up to the limit or until `visit` returns "stop". Returns the last visited key, or `undefined` at
- * the end of the range.
+ * Visits borrowed entries in key order, up to the limit or until `visit` returns "stop". Returns the last
+ * visited key, or `undefined` at the end of the range.
  */
 export function* scanRange(
   options: RangeOptions,
@@ -87,7 +92,10 @@ export function* scanRange(
   return undefined;
 }
 
-/** Visits the keys of the listed shards. Only the first page is merged: that saves round trips, but costs more CPU time per key. */
+/**
+ * Visits the keys of the listed shards. Only the first page is merged: that saves round trips, but costs more
+ * CPU time per key.
+ */
 export function* scanListed(
   scope: Scope,
   range: KeyRange,
@@ -102,7 +110,10 @@ export function* scanListed(
   for (const shard of scope.listedShards()) yield* scanRange({ start, end: range.end, shard }, visit);
 }
 
-/** Visits up to `limit` keys from a cursor's position, shard by shard. Returns the next position, or `undefined` at the end. */
+/**
+ * Visits up to `limit` keys from a cursor's position, shard by shard. Returns the next position, or
+ * `undefined` at the end.
+ */
 export function* scanFrom(
   position: ScanPosition | HashedPosition,
   scope: Scope,
@@ -116,7 +127,8 @@ export function* scanFrom(
   let shard = listed.find((id) => id >= position.shard);
   let after: Uint8Array | undefined;
   if ("hash" in position || position.after !== undefined) {
-    // A shard that was begun is finished, even if its leader has changed. Cursors of earlier releases may name a wrong shard.
+    // A shard that was begun is finished, even if its leader has changed. Cursors of earlier releases may
+    // name a wrong shard.
     const shards = scope.shards();
     shard = shards.find((id) => id === position.shard) ?? shards[0];
     // If the key of a hash was deleted, the shard is scanned again.
@@ -140,7 +152,10 @@ export function* scanFrom(
   return shard === undefined ? undefined : { shard, after };
 }
 
-/** Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a position within one shard. */
+/**
+ * Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a
+ * position within one shard.
+ */
 function* scanAtOnce(range: KeyRange, limit: number, visit: (entry: KeyValue) => void): Scanning<boolean> {
   const entries: KeyValue[] = [];
   const options = { ...range, shard: undefined, limit: Math.min(limit, PAGE_ENTRIES_MAX) };

@@ -10,8 +10,9 @@ import { PrefetchingWork } from "./prefetching-work.ts";
 const AHEAD_BYTES_MAX = 256 * 1024;
 
 /**
- * Keeps a replica from waiting for the disk while it applies an entry. An edit, such as that of APPEND, needs the stored value, and
- * applying cannot be rolled back. So the replica applies an entry only once those values are in memory.
+ * Keeps a replica from waiting for the disk while it applies an entry. An edit, such as that of APPEND, needs
+ * the stored value, and applying cannot be rolled back. So the replica applies an entry only once those
+ * values are in memory.
  */
 export class ApplyLookAhead {
   readonly #data: GroupData;
@@ -32,12 +33,16 @@ export class ApplyLookAhead {
     return this.#work.isWaiting;
   }
 
-  /** Whether the entry `entries[at]` can be applied now. `proposed`: its commands, if this node has proposed it. */
+  /**
+   * Whether the entry `entries[at]` can be applied now. `proposed`: its commands, if this node has proposed
+   * it.
+   */
   isReady(entries: readonly Entry[], at: number, proposed: readonly LogCommand[] | undefined): boolean {
     const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the caches.
+    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the
+    // caches.
     if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {

@@ -13,12 +13,16 @@ interface Write extends ParkedRequest {
 /** The waits of parked writes, by their arrival. */
 type Waits = Map<number, Wait>;
 
-/** A write of keys is also listed under the first name, and a `clear` under the second. Each waits for the other. */
+/**
+ * A write of keys is also listed under the first name, and a `clear` under the second. Each waits for the
+ * other.
+ */
 const [ANY_KEY, ALL_KEYS] = [" any", " all"];
 
 /**
- * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send several writes of a key without waiting for the responses,
- * so the later ones wait here too. A Redis connection orders its calls by itself.
+ * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send
+ * several writes of a key without waiting for the responses, so the later ones wait here too. A Redis
+ * connection orders its calls by itself.
  */
 export class ParkedWrites<Queued extends Write> {
   bytes = 0;

@@ -1,23 +1,31 @@
 /**
- * This folder keeps a request that needs data from the disk from delaying the others (`docs/internals/decisions/large-data.md`).
+ * This folder keeps a request that needs data from the disk from delaying the others
+ * (`docs/internals/decisions/large-data.md`).
  *
- * A point lookup that misses the page cache is an obstacle, like a lock (`group-scope.ts`): the step is rolled back, and the request is
- * parked here until `DiskReads` has fetched the data. Then it runs again from its start. For example, `MGET a b c` misses `a`. The replica
- * starts the fetches of `b` and `c` too (`prefetch.ts`), parks the request, and answers it in a second run.
+ * A point lookup that misses the page cache is an obstacle, like a lock (`group-scope.ts`): the step is
+ * rolled back, and the request is parked here until `DiskReads` has fetched the data. Then it runs again from
+ * its start. For example, `MGET a b c` misses `a`. The replica starts the fetches of `b` and `c` too
+ * (`prefetch.ts`), parks the request, and answers it in a second run.
  *
- * Work that cannot be rolled back prefetches first, and starts once its data is in memory: the deletion of expired keys, the locks of the
- * coordinator, and committed entries (`apply-look-ahead.ts`).
+ * Work that cannot be rolled back prefetches first, and starts once its data is in memory: the deletion of
+ * expired keys, the locks of the coordinator, and committed entries (`apply-look-ahead.ts`).
  */
 import { errorResponse } from "../../../protocol/errors.ts";
 import { DiskWait } from "../../storage/table/disk-wait.ts";
 
-/** The obstacle of a request that needs data from the disk. A client gets it only if the request times out while it is parked. */
+/**
+ * The obstacle of a request that needs data from the disk. A client gets it only if the request times out
+ * while it is parked.
+ */
 export const ON_DISK = errorResponse(
   "UNAVAILABLE",
   "the disk did not deliver the data in time; nothing was done",
 );
 
-/** After this many runs with a miss, work waits for the disk. So it ends, whatever it reads and whatever the caches drop. */
+/**
+ * After this many runs with a miss, work waits for the disk. So it ends, whatever it reads and whatever the
+ * caches drop.
+ */
 export const MISSED_RUNS_MAX = 16;
 
 /** The count of runs with a miss after one more, whose wait is over. */

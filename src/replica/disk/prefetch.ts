@@ -12,12 +12,18 @@ import type { Overlay } from "../write/overlay.ts";
 
 /** While no read has missed lately, only this many of the items are tried. */
 const SAMPLES = 4;
-/** A prefetch ends after it has found this many bytes in memory, because the work may need only the first of many large values. */
+/**
+ * A prefetch ends after it has found this many bytes in memory, because the work may need only the first of
+ * many large values.
+ */
 const FOUND_BYTES_MAX = 16 * 1024 * 1024;
 const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
-/** Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has found. */
+/**
+ * Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has
+ * found.
+ */
 export function prefetch<Item>(
   data: GroupData,
   items: readonly Item[],
@@ -41,7 +47,10 @@ export function prefetch<Item>(
   data.onMiss = undefined;
 }
 
-/** Prefetches the keys of a request that has missed one of them. It then needs a few runs, and not one for each key. */
+/**
+ * Prefetches the keys of a request that has missed one of them. It then needs a few runs, and not one for
+ * each key.
+ */
 export function prefetchKeys(
   data: GroupData,
   scope: GroupScope,

@@ -2,7 +2,10 @@ import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import { MISSED_RUNS_MAX, missedRunsAfter } from "./parked.ts";
 
-/** The state of recurring work that cannot be rolled back, and so starts each step only once its data is in memory. */
+/**
+ * The state of recurring work that cannot be rolled back, and so starts each step only once its data is in
+ * memory.
+ */
 export class PrefetchingWork {
   readonly #disk: DiskReads | undefined;
   readonly #wake: () => void;

@@ -1,11 +1,13 @@
 /**
- * Serves requests for changes from the Raft logs of this node's replicas. The log is the feed: a watch adds no write, and the node keeps
- * nothing for a watcher between its requests. Only applied entries are read, so every replica gives the same changes for a position.
+ * Serves requests for changes from the Raft logs of this node's replicas. The log is the feed: a watch adds
+ * no write, and the node keeps nothing for a watcher between its requests. Only applied entries are read, so
+ * every replica gives the same changes for a position.
  *
- * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent group, except for
- * the backup of a group that takes part in transactions across groups.
+ * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent
+ * group, except for the backup of a group that takes part in transactions across groups.
  *
- * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are kept (`log/log-history.ts`).
+ * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are
+ * kept (`log/log-history.ts`).
  */
 
 import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
@@ -38,7 +40,10 @@ export interface ChangeFeedDependencies {
   readonly authorize: (request: Changes) => ErrorResponse | undefined;
 }
 
-/** Idle watchers get a new position this often. It bounds how much of the log they must read again after a failover. */
+/**
+ * Idle watchers get a new position this often. It bounds how much of the log they must read again after a
+ * failover.
+ */
 const WAIT_MS_MAX = 2500;
 /** All requests of a group share the earliest deadline, so one client must not make it arbitrarily short. */
 const WAIT_MS_MIN = 100;
@@ -73,7 +78,10 @@ export class ChangeFeed {
     this.#enqueue({ request, sink, requestId, replica, from: request.from, waitMs });
   }
 
-  /** To be called with each committed record of the group that begins with `first`, while its entry is applied. */
+  /**
+   * To be called with each committed record of the group that begins with `first`, while its entry is
+   * applied.
+   */
   applying(first: ShardId, mutations: readonly Mutation[]): void {
     if (this.#waiting.size > 0) this.#waiting.get(first)?.applying(mutations);
   }
@@ -182,18 +190,21 @@ export class ChangeFeed {
   }
 
   /**
-   * The earliest time that a change after the page can have. A part of a transaction across groups has the time of its commit, which is
-   * before that of its entry, but neither before its first lock nor before the commit of the group's previous part.
+   * The earliest time that a change after the page can have. A part of a transaction across groups has the
+   * time of its commit, which is before that of its entry, but neither before its first lock nor before the
+   * commit of the group's previous part.
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
     const { locks, locksChangedMs, logTimeMs } = replica;
     const isAtEnd = page.next.index > replica.appliedIndex;
-    // The locks at the end of the page are unknown if they have changed since, or if some of its shards have left the group.
+    // The locks at the end of the page are unknown if they have changed since, or if some of its shards have
+    // left the group.
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
     const timeMs = Math.min(isAtEnd ? logTimeMs : page.timeMs, locks?.sinceMs ?? Number.POSITIVE_INFINITY);
-    // The clock of the next leader may be behind. That only misdates a local write, but it would divide a transaction.
+    // The clock of the next leader may be behind. That only misdates a local write, but it would divide a
+    // transaction.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
     return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
   }

@@ -8,8 +8,9 @@ import { MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
- * Receives the mutations of each committed record in log order, on every replica, just before they are applied to `data`. So no consumer
- * sees an uncommitted write, a retry or a failed condition. `isOwn`: this node proposed the record. The bytes are borrowed.
+ * Receives the mutations of each committed record in log order, on every replica, just before they are
+ * applied to `data`. So no consumer sees an uncommitted write, a retry or a failed condition. `isOwn`: this
+ * node proposed the record. The bytes are borrowed.
  */
 export type EffectsReader = (
   mutations: readonly Mutation[],
@@ -21,7 +22,10 @@ export type EffectsReader = (
 
 const NO_KEY = new Uint8Array(0);
 
-/** Turns committed effects into keyspace events, and keeps the deadlines for the `expired` events of legacy keys current. */
+/**
+ * Turns committed effects into keyspace events, and keeps the deadlines for the `expired` events of legacy
+ * keys current.
+ */
 export function keyEventReader(
   observer: KeyObserver,
   expiring: Pick<ExpiringKeys, "committed">,

@@ -1,9 +1,10 @@
 /**
- * Reports the expiry of keys from before feature level 3 while a client subscribes to it. They are not in the expiry index, so nothing else
- * notices: reads ignore them, and the engine drops them later.
+ * Reports the expiry of keys from before feature level 3 while a client subscribes to it. They are not in the
+ * expiry index, so nothing else notices: reads ignore them, and the engine drops them later.
  *
- * Periodic scans of the shards that this node leads find the keys that expire soon, and committed effects update the result. So memory use
- * depends on how many keys expire within about a minute, not on the number of keys.
+ * Periodic scans of the shards that this node leads find the keys that expire soon, and committed effects
+ * update the result. So memory use depends on how many keys expire within about a minute, not on the number
+ * of keys.
  */
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";

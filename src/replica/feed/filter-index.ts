@@ -17,7 +17,10 @@ const FNV_PRIME = 16_777_619;
 /** Small integers are cheaper keys of a map. */
 const HASH_MASK = 0x3fff_ffff;
 
-/** Finds the filters that match a key, with one pass over the key and one lookup for each length that a filter has. */
+/**
+ * Finds the filters that match a key, with one pass over the key and one lookup for each length that a filter
+ * has.
+ */
 export class FilterIndex<Owner> {
   readonly #buckets = new Map<number, Set<IndexedFilter<Owner>>>();
   /** By length: whether a filter has had it. */

@@ -21,7 +21,10 @@ const TYPE_BY_INITIAL: Readonly<Record<string, KeyType>> = {
   z: "zset",
 };
 
-/** The change for `mutations[at]`, which has a key. `undefined`: the mutation changes nothing, or is part of another one's change. */
+/**
+ * The change for `mutations[at]`, which has a key. `undefined`: the mutation changes nothing, or is part of
+ * another one's change.
+ */
 export function keyChangeOf(
   mutations: readonly Mutation[],
   at: number,
@@ -64,7 +67,10 @@ function splices(mutation: Mutation | undefined, key: Uint8Array): boolean {
   return mutation?.kind === "splice" && equalBytes(mutation.key, key);
 }
 
-/** A splice does not hold the type, but Redis' names of events tell it. Only streams have edits without a name. */
+/**
+ * A splice does not hold the type, but Redis' names of events tell it. Only streams have edits without a
+ * name.
+ */
 function typeOfEdit(operation: string): KeyType {
   return STRING_EDITS.has(operation) ? "string" : (TYPE_BY_INITIAL[operation.charAt(0)] ?? "stream");
 }

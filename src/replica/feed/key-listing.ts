@@ -37,7 +37,10 @@ export interface KeyListingDependencies {
 /** Where a listing continues. The client passes it back unread. */
 interface Cursor {
   readonly snapshot: number;
-  /** The position of the snapshot, and what must not have changed for its engine keys to be those of the group. */
+  /**
+   * The position of the snapshot, and what must not have changed for its engine keys to be those of the
+   * group.
+   */
   readonly index: number;
   readonly end: number;
   readonly bank: number;
@@ -94,7 +97,9 @@ export function startWatch(
 
 type Place = Pick<Cursor, "shard" | "key">;
 
-/** Writes a page of keys, shard by shard. Returns where the next page begins; `undefined`: this is the last. */
+/**
+ * Writes a page of keys, shard by shard. Returns where the next page begins; `undefined`: this is the last.
+ */
 function list(
   deps: KeyListingDependencies,
   request: WatchStart,

@@ -3,8 +3,8 @@ import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Replica } from "../replica.ts";
 
 /**
- * How long ago a leader was last known to have applied all committed entries; infinite on other replicas. `silentMs`: how long this node
- * has not heard from a member.
+ * How long ago a leader was last known to have applied all committed entries; infinite on other replicas.
+ * `silentMs`: how long this node has not heard from a member.
  */
 export function leaderAgeMs(
   replica: Pick<Replica, "isLeader" | "isQuiescent" | "members" | "dataAgeMs">,

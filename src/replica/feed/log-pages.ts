@@ -122,7 +122,9 @@ export class LogPages {
   }
 }
 
-/** Writes a record from its mutation `first` on. Returns the number of the first mutation that did not fit. */
+/**
+ * Writes a record from its mutation `first` on. Returns the number of the first mutation that did not fit.
+ */
 type RecordAdder = (
   writer: ByteWriter,
   record: DecodedRecord,

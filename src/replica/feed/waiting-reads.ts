@@ -18,8 +18,8 @@ export interface FeedRead {
 }
 
 /**
- * The requests that wait for the next change in one group, while this node leads it. They share one deadline, so a client gets the
- * same position for all of its idle watchers, and can merge their next requests.
+ * The requests that wait for the next change in one group, while this node leads it. They share one deadline,
+ * so a client gets the same position for all of its idle watchers, and can merge their next requests.
  */
 export class WaitingReads {
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -40,7 +40,10 @@ export class WaitingReads {
     this.#resume = resume;
   }
 
-  /** Whether `applying` has seen all that the reads must learn. A split has no mutations, and a follower may skip entries by a snapshot. */
+  /**
+   * Whether `applying` has seen all that the reads must learn. A split has no mutations, and a follower may
+   * skip entries by a snapshot.
+   */
   get isIntact(): boolean {
     const { isLeader, term, shards } = this.#replica;
     return isLeader && term === this.#term && shards.end === this.#end;

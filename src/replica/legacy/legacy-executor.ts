@@ -1,10 +1,13 @@
 /**
- * Builds the log entries of a group below feature level 3, where the log must hold commands that versions 0.1.0 and 0.2.0 understand.
+ * Builds the log entries of a group below feature level 3, where the log must hold commands that versions
+ * 0.1.0 and 0.2.0 understand.
  *
- * Every replica executes such a command itself (`legacy-replay.ts`), and may still reject it. So the leader cannot rely on its pending
- * writes: its overlay lasts for one entry, and an entry with Redis commands waits until the entry before it is applied.
+ * Every replica executes such a command itself (`legacy-replay.ts`), and may still reject it. So the leader
+ * cannot rely on its pending writes: its overlay lasts for one entry, and an entry with Redis commands waits
+ * until the entry before it is applied.
  *
- * A group that has logged effects never returns to these formats. The rest of the write path knows only `write/executor.ts`.
+ * A group that has logged effects never returns to these formats. The rest of the write path knows only
+ * `write/executor.ts`.
  */
 
 import { featureOf } from "../../../protocol/client/request-kinds.ts";
@@ -26,8 +29,8 @@ import { WriteTransaction } from "../write/write-transaction.ts";
 import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
 
 /**
- * What the next entry holds. `writes`: native writes that the leader has not executed. `mixed`: the results of Redis commands, and native
- * writes that the leader has executed so that those commands see them.
+ * What the next entry holds. `writes`: native writes that the leader has not executed. `mixed`: the results
+ * of Redis commands, and native writes that the leader has executed so that those commands see them.
  */
 type EntryFormat = "writes" | "mixed" | "effects";
 
@@ -74,12 +77,18 @@ export class LegacyExecutor implements EntryBuilder {
     return this.#deps.machine.data.revision === 0 && !this.#features.isActive("effects");
   }
 
-  /** The record that gives revisions to the keys of a group without writes, once the cluster is at feature level 3. */
+  /**
+   * The record that gives revisions to the keys of a group without writes, once the cluster is at feature
+   * level 3.
+   */
   get upgradeRecord(): Effects | undefined {
     return this.#deps.machine.data.revision === 0 && !this.isRequired ? FIRST_RECORD : undefined;
   }
 
-  /** Whether the entry for the `queued` writes needs a legacy format, or must wait until an entry in such a format is applied. */
+  /**
+   * Whether the entry for the `queued` writes needs a legacy format, or must wait until an entry in such a
+   * format is applied.
+   */
   takes(queued: readonly { readonly request: GroupWrite }[]): boolean {
     // A peer's request may prove level 3 before this node has learned of it.
     if (!this.isRequired || queued.some(({ request }) => needsEffects(request))) this.#format = "effects";

@@ -1,6 +1,7 @@
 /**
- * Replays the log commands of feature levels 1 and 2, where every replica executes a write and detects retries by itself. The results must
- * equal those of versions 0.1.0 and 0.2.0, which apply the same entries during a rolling upgrade.
+ * Replays the log commands of feature levels 1 and 2, where every replica executes a write and detects
+ * retries by itself. The results must equal those of versions 0.1.0 and 0.2.0, which apply the same entries
+ * during a rolling upgrade.
  */
 
 import { errorResponse } from "../../../protocol/errors.ts";

@@ -11,7 +11,10 @@ export interface Choice {
   readonly victims: readonly Victim[];
 }
 
-/** A leader's evictions. One is pending at a time, because the counters show only applied entries. The keyspaces take turns. */
+/**
+ * A leader's evictions. One is pending at a time, because the counters show only applied entries. The
+ * keyspaces take turns.
+ */
 export class Eviction {
   readonly #limits: GroupLimits;
   readonly #work: PrefetchingWork;
@@ -38,7 +41,10 @@ export class Eviction {
     );
   }
 
-  /** Does a short step. Returns the keys to evict once they are chosen and in memory. The caller must then call `proposed`. */
+  /**
+   * Does a short step. Returns the keys to evict once they are chosen and in memory. The caller must then
+   * call `proposed`.
+   */
   next(): Choice | undefined {
     const due = this.#due();
     if (this.#choice === undefined || !due.includes(this.#choice.limited)) {

@@ -1,11 +1,13 @@
 /**
- * This folder keeps keyspaces within their size limits (`docs/internals/decisions/size-limits.md`). Each group enforces its share of a limit
- * alone. Every replica counts the bytes, and the leader refuses writes or logs evictions.
+ * This folder keeps keyspaces within their size limits (`docs/internals/decisions/size-limits.md`). Each
+ * group enforces its share of a limit alone. Every replica counts the bytes, and the leader refuses writes or
+ * logs evictions.
  *
  * For example, a write takes an evicting keyspace above its budget:
  *
  * 1. The write is applied, and the counters show the excess (`limited-keyspace.ts`).
- * 2. The leader samples keys at random places, and chooses those that were used least recently (`victims.ts`, `recent-reads.ts`).
+ * 2. The leader samples keys at random places, and chooses those that were used least recently (`victims.ts`,
+ *    `recent-reads.ts`).
  * 3. It logs their deletion. Meanwhile, further writes may add a little more, and then wait.
  */
 import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
@@ -26,7 +28,10 @@ export const SETTINGS_AGE_MS_MAX = 2000;
 export interface LimitSettings {
   /** A change replaces the map. */
   readonly limits: () => SizeLimits;
-  /** Whether the node has heard from the system group lately. Otherwise an operator may have raised or removed a limit. */
+  /**
+   * Whether the node has heard from the system group lately. Otherwise an operator may have raised or removed
+   * a limit.
+   */
   readonly areCurrent: () => boolean;
   readonly random: Random;
   /** For statistics. */
@@ -74,7 +79,10 @@ export class GroupLimits {
     return keyspaces.size === 0 ? undefined : keyspaces.get(keyspace);
   }
 
-  /** Does a short step of the scans that count the keys of a newly limited keyspace. Returns whether more are needed. */
+  /**
+   * Does a short step of the scans that count the keys of a newly limited keyspace. Returns whether more are
+   * needed.
+   */
   count(): boolean {
     const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
     for (const limited of this.all) if (!limited.count(budget)) return true;

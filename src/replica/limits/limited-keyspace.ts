@@ -9,9 +9,15 @@ import { type KeyspacePart, type Victim, Victims } from "./victims.ts";
 const LOW_SHARE = 0.98;
 /** Writes wait while the applied and the pending ones may together exceed this share of the budget. */
 const HIGH_SHARE = 1.05;
-/** Steps across groups may add this share more. They need room in all their groups at once, and waiting writes take any that appears. */
+/**
+ * Steps across groups may add this share more. They need room in all their groups at once, and waiting writes
+ * take any that appears.
+ */
 const COORDINATOR_SHARE = 0.02;
-/** Far above the budget, writes may add this share of what is evicted. So they continue after a limit was lowered, and the size falls. */
+/**
+ * Far above the budget, writes may add this share of what is evicted. So they continue after a limit was
+ * lowered, and the size falls.
+ */
 const REFILLED_SHARE = 0.5;
 
 export const NO_ROOM = errorResponse(
@@ -58,7 +64,10 @@ export class LimitedKeyspace {
     return this.#victims !== undefined && this.bytes >= this.part.bytes;
   }
 
-  /** How many bytes further writes may add before they must wait. A full keyspace lets all writes run, and refuses some of them. */
+  /**
+   * How many bytes further writes may add before they must wait. A full keyspace lets all writes run, and
+   * refuses some of them.
+   */
   get roomBytes(): number {
     if (this.isFull || !this.#isCounted) return Number.POSITIVE_INFINITY;
     const ceiling = Math.max(HIGH_SHARE * this.part.bytes, this.#allowedBytes ?? 0);

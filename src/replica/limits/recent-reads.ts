@@ -6,12 +6,16 @@ import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 const SLOT_BITS = 20;
 
 /**
- * When the keys of evicting keyspaces were last read on this node, in revisions of their groups. The table has a fixed size of 6 MiB, so a
- * read may replace the record of another key. That key then counts as last used at its last write.
+ * When the keys of evicting keyspaces were last read on this node, in revisions of their groups. The table
+ * has a fixed size of 6 MiB, so a read may replace the record of another key. That key then counts as last
+ * used at its last write.
  */
 export class RecentReads {
   readonly #limits: () => SizeLimits;
-  /** By slot: the rest of the key's hash plus one, and the lower 32 bits of the revision. Allocated at the first read. */
+  /**
+   * By slot: the rest of the key's hash plus one, and the lower 32 bits of the revision. Allocated at the
+   * first read.
+   */
   #table: { readonly fingerprints: Uint16Array; readonly revisions: Uint32Array } | undefined;
 
   constructor(limits: () => SizeLimits) {

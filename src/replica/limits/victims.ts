@@ -24,9 +24,15 @@ export interface Victim {
   readonly lastUse: number;
 }
 
-/** One of this many sampled keys is evicted. More samples hardly raise the hit ratio, and take most of the time of an eviction. */
+/**
+ * One of this many sampled keys is evicted. More samples hardly raise the hit ratio, and take most of the
+ * time of an eviction.
+ */
 const SAMPLES_PER_VICTIM = 3;
-/** A run reads neighboring keys, because a seek costs as much as dozens of them. Neighbors often have one age, so a choice needs many runs. */
+/**
+ * A run reads neighboring keys, because a seek costs as much as dozens of them. Neighbors often have one age,
+ * so a choice needs many runs.
+ */
 const RUNS_PER_CHOICE = 16;
 const RUN_ENTRIES_MIN = 32;
 const RUN_ENTRIES_MAX = 256;
@@ -37,10 +43,12 @@ const DELETED_KEYS_MAX = 1024;
 const VICTIM_KEY_BYTES_MAX = 512 * 1024;
 
 /**
- * Finds the keys of a keyspace that were used least recently, from samples. A pool keeps the oldest keys of earlier samples.
+ * Finds the keys of a keyspace that were used least recently, from samples. A pool keeps the oldest keys of
+ * earlier samples.
  *
- * Random runs may find nothing: they may begin among deleted keys, or few keys may have an expiry time. So the first run of each choice
- * continues a sweep over all keys, or over the expiry index. Only that sweep can show that no key is left to evict.
+ * Random runs may find nothing: they may begin among deleted keys, or few keys may have an expiry time. So
+ * the first run of each choice continues a sweep over all keys, or over the expiry index. Only that sweep can
+ * show that no key is left to evict.
  */
 export class Victims {
   readonly #data: GroupData;
@@ -76,8 +84,8 @@ export class Victims {
   }
 
   /**
-   * Does a short slice of sampling. Once there are enough samples, returns the keys to evict, which free at most `bytes` and one key more.
-   * `undefined`: call it again. `counters`: of the keyspace's shards.
+   * Does a short slice of sampling. Once there are enough samples, returns the keys to evict, which free at
+   * most `bytes` and one key more. `undefined`: call it again. `counters`: of the keyspace's shards.
    */
   choose(counters: readonly KeyCounter[], bytes: number): readonly Victim[] | undefined {
     const keys = counters.map((counter) => this.#evictableIn(counter));

@@ -28,14 +28,20 @@ export type PlainCommits = readonly [
 
 const NO_RECORDS: readonly CommitRecord[] = [];
 
-/** What the group of shard 0 stores for its next leader, which must finish the batches that an earlier coordinator has committed. */
+/**
+ * What the group of shard 0 stores for its next leader, which must finish the batches that an earlier
+ * coordinator has committed.
+ */
 export class CommitRecords {
   /** That of the latest coordinator; 0: the cluster has never had one. */
   generation = 0;
   /** The oldest first. */
   records = NO_RECORDS;
 
-  /** `revision`: that of the group. A recovery raises it far, so a recovered group repeats no generation that its lost replicas have used. */
+  /**
+   * `revision`: that of the group. A recovery raises it far, so a recovered group repeats no generation that
+   * its lost replicas have used.
+   */
   apply(command: BatchCommand, timeMs: number, revision: number): void {
     if (command.kind === "start" || command.kind === "recover") {
       this.generation = Math.max(this.generation + 1, revision);

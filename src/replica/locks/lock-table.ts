@@ -15,7 +15,10 @@ export const LOCKED = errorResponse(
 interface ShardLocks {
   /** The earliest batch that the shard still accepts. If the shard has locks, they belong to this batch. */
   id: BatchId;
-  /** The log time of the batch's first lock. If the shard has no locks, the time at which the last ones were released. */
+  /**
+   * The log time of the batch's first lock. If the shard has no locks, the time at which the last ones were
+   * released.
+   */
   sinceMs: number;
   /** By keyspace, 0 for the default one: the hashes of the locked keys, or `null` for all keys. */
   readonly held: Map<number, Set<number> | null>;
@@ -30,9 +33,9 @@ export type PlainLocks = readonly (readonly [
 ])[];
 
 /**
- * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, so they survive a failover. They have
- * no timeout, and only a coordinator releases them: a participant can't know whether the batch was committed, and must be able to apply its
- * writes if it was.
+ * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, so they
+ * survive a failover. They have no timeout, and only a coordinator releases them: a participant can't know
+ * whether the batch was committed, and must be able to apply its writes if it was.
  */
 export class LockTable {
   /** Changes whenever locks may have been released. */
@@ -57,14 +60,18 @@ export class LockTable {
     return { count, sinceMs: oldestMs };
   }
 
-  /** No batch has begun or ended in the group after this log time. `undefined`: the group has never heard of a coordinator. */
+  /**
+   * No batch has begun or ended in the group after this log time. `undefined`: the group has never heard of a
+   * coordinator.
+   */
   get changedMs(): number | undefined {
     return this.#shards && Math.max(...Array.from(this.#shards.values(), ({ sinceMs }) => sinceMs));
   }
 
   /**
-   * Whether the shard has neither finished the batch nor seen a later one. Otherwise the request is a late or repeated one, and must be
-   * ignored: a lock would never be released, and a finish would apply its writes twice.
+   * Whether the shard has neither finished the batch nor seen a later one. Otherwise the request is a late or
+   * repeated one, and must be ignored: a lock would never be released, and a finish would apply its writes
+   * twice.
    */
   accepts(shard: ShardId, id: BatchId): boolean {
     const locks = this.#shards?.get(shard);

@@ -13,11 +13,12 @@ const REQUESTS_MAX = 65_536;
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * The reads or the writes of a group that have met a lock, in the order of their arrival. They wait outside of the group's queues, so
- * that requests for other keys pass them.
+ * The reads or the writes of a group that have met a lock, in the order of their arrival. They wait outside
+ * of the group's queues, so that requests for other keys pass them.
  *
- * Once a request has timed out here, the coordinator is probably unavailable, and further requests fail at once. Waiting ones would
- * fill the session windows of their nodes, and so delay the writes of all other keys.
+ * Once a request has timed out here, the coordinator is probably unavailable, and further requests fail at
+ * once. Waiting ones would fill the session windows of their nodes, and so delay the writes of all other
+ * keys.
  */
 export class LockWaits<Request extends WaitingRequest> {
   readonly #stats: Pick<RequestStats, "errors">;
@@ -54,8 +55,8 @@ export class LockWaits<Request extends WaitingRequest> {
   }
 
   /**
-   * Fails all requests if the first one arrived before `startedBeforeMs`. The later ones must fail too: a client repeats a refused write, and
-   * its next write of that key would otherwise be applied first.
+   * Fails all requests if the first one arrived before `startedBeforeMs`. The later ones must fail too: a
+   * client repeats a refused write, and its next write of that key would otherwise be applied first.
    */
   expire(startedBeforeMs: number): void {
     if (this.count === 0 || this.#requests[0]!.startedMs >= startedBeforeMs) return;
@@ -70,7 +71,10 @@ export class LockWaits<Request extends WaitingRequest> {
   }
 }
 
-/** A request waits for a lock only half as long as for a commit, so that it fails before the node that has forwarded it gives up. */
+/**
+ * A request waits for a lock only half as long as for a commit, so that it fails before the node that has
+ * forwarded it gives up.
+ */
 export function lockDeadlineOf(startedBeforeMs: number, nowMs: number): number {
   return (startedBeforeMs + nowMs) / 2;
 }

@@ -1,4 +1,7 @@
-/** Reads what a batch needs of the keys that it has locked. The results are copies, unless a function says otherwise. */
+/**
+ * Reads what a batch needs of the keys that it has locked. The results are copies, unless a function says
+ * otherwise.
+ */
 
 import type { Found, KeyNeed, Need } from "../../../protocol/client/participant-requests.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
@@ -9,7 +12,9 @@ import type { Overlay } from "../write/overlay.ts";
 
 type Of<Union, Kind> = Extract<Union, { readonly kind: Kind }>;
 
-/** Queues, logs and streams change at their ends, and a page that is split or merged involves its neighbor. */
+/**
+ * Queues, logs and streams change at their ends, and a page that is split or merged involves its neighbor.
+ */
 const PAGES_PER_END = 2;
 /** A scan ends after the page with which it reaches this size. */
 const SCAN_BYTES = 1024 * 1024;
@@ -29,7 +34,10 @@ export function foundKey(
   return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };
 }
 
-/** The outermost pages at both ends of each level of a collection's tree. They save the coordinator a round trip for each level. */
+/**
+ * The outermost pages at both ends of each level of a collection's tree. They save the coordinator a round
+ * trip for each level.
+ */
 function outerPages(
   overlay: Overlay,
   { shard, keyspace }: Need,
@@ -50,7 +58,10 @@ function outerPages(
   return pages;
 }
 
-/** `undefined`: the page does not exist, because its keyspace was dropped or the group was recovered since the batch has read its parent. */
+/**
+ * `undefined`: the page does not exist, because its keyspace was dropped or the group was recovered since the
+ * batch has read its parent.
+ */
 export function readPage(
   overlay: Overlay,
   { shard, keyspace, id, page }: Of<Need, "page">,

@@ -2,7 +2,9 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import { FOUND, type Found, type Need } from "../../../protocol/client/participant-requests.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 
-/** A response ends after the result with which it reaches this size. The coordinator asks again for the rest. */
+/**
+ * A response ends after the result with which it reaches this size. The coordinator asks again for the rest.
+ */
 const RESPONSE_BYTES = 2 * 1024 * 1024;
 
 const scratch = new ByteWriter();

@@ -1,12 +1,16 @@
 /**
- * A group's part in transactions across groups. `src/coordinator` drives them, and `docs/internals/decisions/transactions-across-groups.md` explains
- * the protocol. For example, a batch renames `a` in this group to `b` in another one:
+ * A group's part in transactions across groups. `src/coordinator` drives them, and
+ * `docs/internals/decisions/transactions-across-groups.md` explains the protocol. For example, a batch
+ * renames `a` in this group to `b` in another one:
  *
- * 1. `lockKeys` logs a lock on `a`. Once the entry is applied, the coordinator gets the value. From now on the group can no longer refuse.
+ * 1. `lockKeys` logs a lock on `a`. Once the entry is applied, the coordinator gets the value. From now on
+ *    the group can no longer refuse.
  * 2. Other requests for `a` wait (`lock-waits.ts`), and expiry skips it.
- * 3. `finishBatch` logs the deletion of `a` as a plain record of effects, and releases the lock in the same entry.
+ * 3. `finishBatch` logs the deletion of `a` as a plain record of effects, and releases the lock in the same
+ *    entry.
  *
- * Both requests may arrive late or several times. The id of the batch decides whether a shard still accepts them (`lock-table.ts`).
+ * Both requests may arrive late or several times. The id of the batch decides whether a shard still accepts
+ * them (`lock-table.ts`).
  */
 
 import {
@@ -66,8 +70,8 @@ export interface OpenEntry {
 }
 
 /**
- * The leader creates this object at the first request of a coordinator. It starts from the applied lock table, so all earlier entries that
- * change locks must be applied by then.
+ * The leader creates this object at the first request of a coordinator. It starts from the applied lock
+ * table, so all earlier entries that change locks must be applied by then.
  */
 export class Participant {
   /** The lock table as it will be once the pending entries are applied. */
@@ -80,11 +84,13 @@ export class Participant {
   }
 
   /**
-   * Adds locks on the needed keys to `entry`, and returns their values. The response must not be sent before the entry is committed: until
-   * then a failover could lose the locks, and the pending writes that the values include.
+   * Adds locks on the needed keys to `entry`, and returns their values. The response must not be sent before
+   * the entry is committed: until then a failover could lose the locks, and the pending writes that the
+   * values include.
    */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
-    // This request has overtaken the finish of the previous batch, which may be committed. The coordinator asks again.
+    // This request has overtaken the finish of the previous batch, which may be committed. The coordinator
+    // asks again.
     if (this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
     const locks = new Map<
       number,
@@ -119,9 +125,10 @@ export class Participant {
   }
 
   /**
-   * Reads pages or scans under locks that the batch already holds, which needs no log entry. This node may have been deposed without
-   * knowing it, and the new leader may have changed the data before it locked them. So the lock must be applied on this replica: only that
-   * proves that the replica has all writes that came before the lock.
+   * Reads pages or scans under locks that the batch already holds, which needs no log entry. This node may
+   * have been deposed without knowing it, and the new leader may have changed the data before it locked them.
+   * So the lock must be applied on this replica: only that proves that the replica has all writes that came
+   * before the lock.
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
@@ -131,8 +138,9 @@ export class Participant {
   }
 
   /**
-   * Adds the batch's mutations and the release of its locks to one entry, so that no request sees a key unlocked with its old value. Shards
-   * that have finished the batch before are skipped, but acknowledged again.
+   * Adds the batch's mutations and the release of its locks to one entry, so that no request sees a key
+   * unlocked with its old value. Shards that have finished the batch before are skipped, but acknowledged
+   * again.
    */
   finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
     const served = shards.filter((shard) => this.#serves(shard));
@@ -191,12 +199,13 @@ export class Participant {
     if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
-      // Delete an expired key now: regular expiry skips locked keys, so it would hardly ever reach a key that one batch after another
-      // locks. A key that is already locked must stay, because the batch may have seen it before its deadline.
+      // Delete an expired key now: regular expiry skips locked keys, so it would hardly ever reach a key that
+      // one batch after another locks. A key that is already locked must stay, because the batch may have
+      // seen it before its deadline.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // The engine drops a value from before feature level 3 at its deadline, even if it is locked. Setting the deadline again gives the
-      // value a revision, which prevents that.
+      // The engine drops a value from before feature level 3 at its deadline, even if it is locked. Setting
+      // the deadline again gives the value a revision, which prevents that.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
@@ -213,8 +222,8 @@ export class Participant {
   }
 
   /**
-   * Drops the mutations of the shards that lack the batch's locks. A group that was recovered from an outdated replica may have lost the
-   * locks, and with them the values that the mutations edit.
+   * Drops the mutations of the shards that lack the batch's locks. A group that was recovered from an
+   * outdated replica may have lost the locks, and with them the values that the mutations edit.
    */
   #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
     const { locks } = this;

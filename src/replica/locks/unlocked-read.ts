@@ -9,7 +9,10 @@ import { Overlay } from "../write/overlay.ts";
 import { foundKey, readPage, readScan } from "./locked-data.ts";
 import { respond } from "./participant-responses.ts";
 
-/** Answers the needs from the applied state, without taking locks. If one of the keys is locked, the response has no revision and no results. */
+/**
+ * Answers the needs from the applied state, without taking locks. If one of the keys is locked, the response
+ * has no revision and no results.
+ */
 export function readUnlocked(
   { data, locks }: Pick<KeyValueMachine, "data" | "locks">,
   { needs }: ReadKeys,

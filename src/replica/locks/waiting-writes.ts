@@ -15,9 +15,9 @@ const STALE_MS = 100;
 /**
  * The writes that wait for locks.
  *
- * A client of the binary protocol may send several writes of a key without waiting for the responses, and they must keep their order. If
- * the key is locked, they all wait here. If a write of several keys waits, later writes of its other keys must be held back too. A Redis
- * connection orders its calls by itself.
+ * A client of the binary protocol may send several writes of a key without waiting for the responses, and
+ * they must keep their order. If the key is locked, they all wait here. If a write of several keys waits,
+ * later writes of its other keys must be held back too. A Redis connection orders its calls by itself.
  */
 export class WaitingWrites<Queued extends Write> {
   readonly #clock: Pick<Clock, "nowMs">;
@@ -76,7 +76,10 @@ export function dropStalePops(writes: readonly Write[], nowMs: number): void {
   }
 }
 
-/** Empties the call of a blocking command. Its node then sends the command again, unless the client has left and would lose the element. */
+/**
+ * Empties the call of a blocking command. Its node then sends the command again, unless the client has left
+ * and would lose the element.
+ */
 export function withoutPop<Request extends LocalCall>(call: Request): Request {
   if (!call.isPipeline || pipelineOf(call).ticket === undefined) return call;
   return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };

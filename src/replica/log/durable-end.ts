@@ -1,12 +1,12 @@
 /**
  * A note, outside of the Raft log, of how far the log is durable (`docs/internals/formats/raft-log.md`).
  *
- * Each record of the log confirms that the records before it were durable. Nothing confirms the last one. If it is
- * damaged, it looks like an unfinished write, and recovery would cut it off with the writes acknowledged through it.
- * Recovery never cuts what this note covers.
+ * Each record of the log confirms that the records before it were durable. Nothing confirms the last one. If
+ * it is damaged, it looks like an unfinished write, and recovery would cut it off with the writes
+ * acknowledged through it. Recovery never cuts what this note covers.
  *
- * The file holds two notes, in different disk blocks, written in turn. A crash can spoil only the one being written,
- * and the other is a little older.
+ * The file holds two notes, in different disk blocks, written in turn. A crash can spoil only the one being
+ * written, and the other is a little older.
  */
 import type { FileHandle, FileSystem } from "../../env/env.ts";
 import { xxh64 } from "../../lib/hash.ts";
@@ -125,8 +125,8 @@ export class DurableEnd implements EndOfLog {
   }
 
   /**
-   * The last note is durable. If its sync fails instead, the next note goes to the same place, and the other one
-   * stays whole.
+   * The last note is durable. If its sync fails instead, the next note goes to the same place, and the other
+   * one stays whole.
    */
   #wrote({ number, offset }: EndOfLog): void {
     this.#count++;

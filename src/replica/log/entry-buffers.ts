@@ -4,11 +4,14 @@ import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { Slab } from "../../lib/slab.ts";
 import { EntryReader } from "../state/entry-codec.ts";
 
-/** Most unused writers. During a flush all shards of a node may need one at the same time. */
+/**
+ * The maximum number of unused writers. During a flush all shards of a node may need one at the same time.
+ */
 const SPARE_MAX = 2 * SHARDS_MAX;
 
 /**
- * The buffers in which log entries are built and read. All shards of a node share them, so an idle shard needs none.
+ * The buffers in which log entries are built and read. All shards of a node share them, so an idle shard
+ * needs none.
  */
 export class EntryBuffers {
   /** In use while one entry is being applied. */
@@ -16,7 +19,9 @@ export class EntryBuffers {
   readonly #slab: Slab;
   readonly #spare: ByteWriter[] = [];
 
-  /** `slabBytes`: entries are copied into buffers of this size (`Slab`). `program`: what runs on this node. */
+  /**
+   * `slabBytes`: entries are copied into buffers of this size (`Slab`). `program`: what runs on this node.
+   */
   constructor(slabBytes: number, program: Program = THIS_PROGRAM) {
     this.#slab = new Slab(slabBytes);
     this.reader = new EntryReader(program);

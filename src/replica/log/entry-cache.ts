@@ -4,8 +4,8 @@ import type { EntrySlot } from "./group-log.ts";
 const SLOT_BYTES = 256;
 
 /**
- * Keeps the data of the newest log entries in memory, for followers and for applying. Older data is read from the
- * files.
+ * Keeps the data of the newest log entries in memory, for followers and for applying. Older data is read from
+ * the files.
  */
 export class EntryCache {
   readonly #bytesMax: number;

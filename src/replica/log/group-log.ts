@@ -23,8 +23,8 @@ export interface EntrySlot {
 }
 
 /**
- * The log of one group, as its Raft core reads it: which entries it has and where they are. Only the log store
- * changes it. Compaction drops entries from the front, truncation from the back.
+ * The log of one group, as its Raft core reads it: which entries it has and where they are. Only the log
+ * store changes it. Compaction drops entries from the front, truncation from the back.
  */
 export class GroupLog implements LogReader {
   hardState: HardState = EMPTY_HARD_STATE;
@@ -122,8 +122,8 @@ export class GroupLog implements LogReader {
   }
 
   /**
-   * During recovery: a compaction mark says that the entries up to `index` are dropped. Returns false if the log
-   * holds an entry of another term there.
+   * During recovery: a compaction mark says that the entries up to `index` are dropped. Returns false if the
+   * log holds an entry of another term there.
    */
   begin(index: LogIndex, term: Term): boolean {
     if (index < this.#compactedIndex) return true;
@@ -142,7 +142,10 @@ export class GroupLog implements LogReader {
     this.#compactedTerm = term;
   }
 
-  /** Drops the log of a removed replica. Its hard state and its last position stay: they bind the next replica. */
+  /**
+   * Drops the log of a removed replica. Its hard state and its last position stay: they bind the next
+   * replica.
+   */
   drop(floor: LogFloor): void {
     this.restart(INDEX_ZERO, TERM_ZERO);
     this.hardState = { ...this.hardState, commit: INDEX_ZERO };

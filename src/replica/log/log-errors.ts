@@ -6,8 +6,8 @@ export class LogDamageError extends FatalError {
 }
 
 /**
- * The log could not be made durable. The operating system may have marked the unwritten pages as clean, so a second
- * sync could succeed and prove nothing: the node must stop.
+ * The log could not be made durable. The operating system may have marked the unwritten pages as clean, so a
+ * second sync could succeed and prove nothing: the node must stop.
  */
 export class LogSyncError extends FatalError {
   override readonly name = "LogSyncError";

@@ -2,7 +2,9 @@ import { expect, test } from "bun:test";
 import type { Replica } from "../replica.ts";
 import { LogFlusher, type LogFlusherDependencies } from "./log-flusher.ts";
 
-/** A flusher with one shard, on a disk whose syncs take `syncMs`. `flush` resolves to the thread that synced. */
+/**
+ * A flusher with one shard, on a disk whose syncs take `syncMs`. `flush` resolves to the thread that synced.
+ */
 function setUp() {
   const state = { nowMs: 0, syncMs: 0.1, isOnlyMember: true, thread: "", flushed: 0 };
   const syncOn = (thread: string): void => {

@@ -1,7 +1,7 @@
 /**
- * Drives the flushes of the node's Raft log: one at a time, each for all groups that have written since the last. It
- * also watches the disk. A full disk makes the node read-only until the flush succeeds. Of a full or slow disk it
- * tells the host, which hands leadership over.
+ * Drives the flushes of the node's Raft log: one at a time, each for all groups that have written since the
+ * last. It also watches the disk. A full disk makes the node read-only until the flush succeeds. Of a full or
+ * slow disk it tells the host, which hands leadership over.
  */
 import type { Clock, Log } from "../../env/env.ts";
 import { isOutOfDescriptors, isShortage } from "../../storage/storage-error.ts";
@@ -30,10 +30,10 @@ export interface LogFlusherDependencies {
 }
 
 /**
- * A node that is alone syncs on the event loop's thread, as Redis does, while the last syncs were short. Handing a sync to
- * another thread costs as much as the sync itself: without that, a write of one client takes 160 instead of 213
- * microseconds of processor time, one of 50 clients 34 instead of 41. With other nodes the thread has better things to
- * do meanwhile.
+ * A node that is alone syncs on the event loop's thread, as Redis does, while the last syncs were short.
+ * Handing a sync to another thread costs as much as the sync itself: without that, a write of one client
+ * takes 160 instead of 213 microseconds of processor time, one of 50 clients 34 instead of 41. With other
+ * nodes the thread has better things to do meanwhile.
  */
 const SHORT_SYNC_MS = 1;
 const SHORT_SYNCS_MIN = 16;
@@ -150,8 +150,8 @@ export class LogFlusher {
     this.#shortSyncs = nowMs - this.#beganMs < SHORT_SYNC_MS ? this.#shortSyncs + 1 : 0;
     const flushed = this.#flushing!;
     this.#flushing = undefined;
-    // First, so that the end of the turn comes before the peers' output is sent: the entries that are proposed then leave in
-    // one frame with the acknowledgements of these.
+    // First, so that the end of the turn comes before the peers' output is sent: the entries that are
+    // proposed then leave in one frame with the acknowledgements of these.
     for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
     for (const replica of flushed) replica.flushEnded(nowMs);

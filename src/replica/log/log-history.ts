@@ -1,4 +1,7 @@
-/** Decides how long applied entries stay in the log for watchers and backups. Whole segments are kept or given up. */
+/**
+ * Decides how long applied entries stay in the log for watchers and backups. Whole segments are kept or given
+ * up.
+ */
 import type { Segment } from "./log-segment.ts";
 
 export interface HistoryLimits {
@@ -6,7 +9,10 @@ export interface HistoryLimits {
   readonly bytes: number;
 }
 
-/** Each entry has an object in memory, and a start reads them all. So an entry counts as at least this many bytes. */
+/**
+ * Each entry has an object in memory, and a start reads them all. So an entry counts as at least this many
+ * bytes.
+ */
 const ENTRY_BYTES_MIN = 256;
 /** Of the space that is free or in the log, the rest is left for data. */
 const DISK_SHARE_MAX = 1 / 4;
@@ -15,7 +21,9 @@ export class LogHistory {
   readonly #limits: HistoryLimits;
   /** When each segment was first seen. For segments of an earlier process, that is the start. */
   readonly #beganMs = new WeakMap<Segment, number>();
-  /** The number of the oldest segment to keep. It is beyond the newest one if not even that fits the limits. */
+  /**
+   * The number of the oldest segment to keep. It is beyond the newest one if not even that fits the limits.
+   */
   oldestSegment = 0;
   /** How far back the kept segments reach at least. */
   spanMs = 0;

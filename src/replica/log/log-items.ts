@@ -64,8 +64,8 @@ export function writeRestarted(writer: ByteWriter, group: GroupId, index: LogInd
 }
 
 /**
- * The group's replica was removed from this node. `floor`: the last position that a log of the group ever had here.
- * `cleared`: its data is deleted from the engine as well.
+ * The group's replica was removed from this node. `floor`: the last position that a log of the group ever had
+ * here. `cleared`: its data is deleted from the engine as well.
  */
 export function writeDropped(writer: ByteWriter, group: GroupId, floor: LogFloor, cleared: boolean): void {
   writePosition(writer, ITEM.dropped, group, floor.index, floor.term);

@@ -1,6 +1,7 @@
 /**
- * Reads the Raft log back when a node starts. `docs/internals/formats/raft-log.md` describes the files, and how damage is told
- * from a write that a crash cut short. Only the latter is removed; for damage the node refuses to start.
+ * Reads the Raft log back when a node starts. `docs/internals/formats/raft-log.md` describes the files, and
+ * how damage is told from a write that a crash cut short. Only the latter is removed; for damage the node
+ * refuses to start.
  */
 import { type GroupId, indexPlus, type LogIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
 import type { Env } from "../../env/env.ts";
@@ -30,7 +31,10 @@ export interface RecoveredLog {
   readonly durableEnd: DurableEnd;
 }
 
-/** Reads the log in `directory`. `groupLog` returns the log of a group, which is filled. Throws `LogDamageError`. */
+/**
+ * Reads the log in `directory`. `groupLog` returns the log of a group, which is filled. Throws
+ * `LogDamageError`.
+ */
 export function recoverSegments(
   env: LogStoreEnv,
   directory: string,
@@ -73,8 +77,8 @@ class LogRecovery {
       fs.remove(this.#path(newest));
       numbers.pop();
     }
-    // Segments are deleted oldest first, but a power loss may undo one deletion and not a later one. That leaves a
-    // gap in the numbers, and the segments before it are obsolete.
+    // Segments are deleted oldest first, but a power loss may undo one deletion and not a later one. That
+    // leaves a gap in the numbers, and the segments before it are obsolete.
     const gap = numbers.findLastIndex((number, place) => place > 0 && numbers[place - 1] !== number - 1);
     const obsolete = numbers.splice(0, Math.max(0, gap));
     for (const [place, number] of numbers.entries()) {
@@ -96,7 +100,9 @@ class LogRecovery {
     }
   }
 
-  /** Reads one segment. `next` is the number of the following segment, whose header says where this one ends. */
+  /**
+   * Reads one segment. `next` is the number of the following segment, whose header says where this one ends.
+   */
   #recoverSegment(number: number, next: number | undefined, durableEnd: DurableEnd): void {
     const path = this.#path(number);
     const salt = recordSalt(number);
@@ -121,8 +127,8 @@ class LogRecovery {
     });
     segment.durable = segment.end;
     if (!isLast) return;
-    // Bytes behind the end were never acknowledged: a later recovery must not find them. Bytes before it may not be
-    // durable yet.
+    // Bytes behind the end were never acknowledged: a later recovery must not find them. Bytes before it may
+    // not be durable yet.
     try {
       if (durableOffset === 0) this.#rewrite(segment);
       else settleTail(file, durableOffset, segment.end);
@@ -132,9 +138,9 @@ class LogRecovery {
   }
 
   /**
-   * Replaces the file of a segment that holds its first record only. The last process may have failed to sync the
-   * directory after naming the file. Another sync could then succeed without making the name durable; a new name is
-   * certain.
+   * Replaces the file of a segment that holds its first record only. The last process may have failed to sync
+   * the directory after naming the file. Another sync could then succeed without making the name durable; a
+   * new name is certain.
    */
   #rewrite(segment: Segment): void {
     const { fs } = this.#env;
@@ -151,10 +157,10 @@ class LogRecovery {
   /**
    * Takes over the items of a segment's records.
    *
-   * Entries are missing where old segments were deleted. The compaction point that allowed it usually comes later in
-   * the log: until then the group's log begins in term 0. An entry behind such a gap may also be obsolete, because a
-   * later one overwrites the log from within the gap. Then the log begins anew there, and its compaction point may
-   * have come before.
+   * Entries are missing where old segments were deleted. The compaction point that allowed it usually comes
+   * later in the log: until then the group's log begins in term 0. An entry behind such a gap may also be
+   * obsolete, because a later one overwrites the log from within the gap. Then the log begins anew there, and
+   * its compaction point may have come before.
    */
   #replayInto(segment: Segment): ItemVisitor {
     return {

@@ -1,12 +1,13 @@
 /**
  * A segment: one file of the Raft log (`docs/internals/formats/raft-log.md`).
  *
- * A segment is a record log, as the engine's own logs are (`src/storage/log/record-format.ts`). One flush of the log
- * store writes one record, with the entries and hard states of all groups that had work. Each record says up to which
- * offset the segment was durable when it was written: that tells damage from an unfinished write (`RecordReader`).
+ * A segment is a record log, as the engine's own logs are (`src/storage/log/record-format.ts`). One flush of
+ * the log store writes one record, with the entries and hard states of all groups that had work. Each record
+ * says up to which offset the segment was durable when it was written: that tells damage from an unfinished
+ * write (`RecordReader`).
  *
- * A segment's file may be longer than the segment, because it is allocated ahead and may have been another segment's.
- * So the header of the next segment says where this one ended.
+ * A segment's file may be longer than the segment, because it is allocated ahead and may have been another
+ * segment's. So the header of the next segment says where this one ended.
  */
 
 import type { ByteWriter } from "../../../protocol/cbor.ts";
@@ -94,8 +95,8 @@ export function readSegment(fs: FileSystem, path: string, number: number): Recor
 }
 
 /**
- * Calls `visit` at every record of a newly opened segment, in order. Throws `LogDamageError` if a record cannot be
- * read, unless it is an unfinished write at the end of the newest segment (`isLast`).
+ * Calls `visit` at every record of a newly opened segment, in order. Throws `LogDamageError` if a record
+ * cannot be read, unless it is an unfinished write at the end of the newest segment (`isLast`).
  */
 export function visitRecords(reader: RecordReader, isLast: boolean, visit: () => void): void {
   while (reader.next()) visit();
@@ -105,8 +106,8 @@ export function visitRecords(reader: RecordReader, isLast: boolean, visit: () =>
 }
 
 /**
- * Whether a crash interrupted the creation of the newest segment: its header or first record is missing, and no later
- * record says that they were durable. Nothing was acknowledged through such a segment.
+ * Whether a crash interrupted the creation of the newest segment: its header or first record is missing, and
+ * no later record says that they were durable. Nothing was acknowledged through such a segment.
  */
 export function wasInterrupted(reader: RecordReader): boolean {
   return !reader.next() && reader.findWitness(0, 0) === undefined;

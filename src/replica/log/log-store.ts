@@ -2,24 +2,25 @@
  * The Raft log of a node on disk, for all its groups.
  *
  * All groups share one sequence of segment files, so one write and one fdatasync make the work of all of them
- * durable. `append` and its siblings add items to the record in memory, and `flush` writes that record and syncs it.
- * One flush runs at a time. What is added meanwhile goes out with the next.
+ * durable. `append` and its siblings add items to the record in memory, and `flush` writes that record and
+ * syncs it. One flush runs at a time. What is added meanwhile goes out with the next.
  *
- * For example, groups 1 and 2 each append an entry in one turn of the event loop, and group 2 also votes. `flush` writes one record
- * with these three items. When its sync ends, the host tells both groups, which only then send their acknowledgements and the vote.
+ * For example, groups 1 and 2 each append an entry in one turn of the event loop, and group 2 also votes.
+ * `flush` writes one record with these three items. When its sync ends, the host tells both groups, which
+ * only then send their acknowledgements and the vote.
  *
- * The log is also the write-ahead log of the data. Applied entries go to the engine's memtable without another log,
- * so `compact` may drop an entry only when the engine has its effects in durable tables. A segment is deleted, or its
- * file used again, when no group needs an entry in it.
+ * The log is also the write-ahead log of the data. Applied entries go to the engine's memtable without
+ * another log, so `compact` may drop an entry only when the engine has its effects in durable tables. A
+ * segment is deleted, or its file used again, when no group needs an entry in it.
  *
- * Which entries a group has, and where, is in memory (`group-log.ts`). The data of the newest entries is as well
- * (`entry-cache.ts`); older data is read from the files and checked.
+ * Which entries a group has, and where, is in memory (`group-log.ts`). The data of the newest entries is as
+ * well (`entry-cache.ts`); older data is read from the files and checked.
  *
- * A full disk loses nothing: the same record is tried again. Any other failed sync is final, and the node must stop.
- * Damage is found and reported, never repaired (`log-recovery.ts`).
+ * A full disk loses nothing: the same record is tried again. Any other failed sync is final, and the node
+ * must stop. Damage is found and reported, never repaired (`log-recovery.ts`).
  *
- * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it knows
- * nothing about what entries mean. `docs/internals/formats/raft-log.md` describes the files.
+ * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it
+ * knows nothing about what entries mean. `docs/internals/formats/raft-log.md` describes the files.
  */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
@@ -67,11 +68,14 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
   cacheBytes: 16 * 1024 * 1024,
 };
 
-/** A spare is a preallocated file for a later segment. The store asks for one when the newest segment is filled to this fraction. */
+/**
+ * A spare is a preallocated file for a later segment. The store asks for one when the newest segment is
+ * filled to this fraction.
+ */
 const SPARE_FROM = 1 / 32;
 /**
- * With room for only one spare, a new file of zeros would nearly always take that room before an old segment could be reused. Writing those
- * zeros doubles the bytes written.
+ * With room for only one spare, a new file of zeros would nearly always take that room before an old segment
+ * could be reused. Writing those zeros doubles the bytes written.
  */
 const SPARES_MAX = 2;
 
@@ -83,18 +87,20 @@ export class LogStore {
   readonly #segments: Segment[];
   readonly #noted: DurableEnd;
   readonly #spare: SpareFiles;
-  /** Keeps the directory open, so that it can be synced even when the process has no file descriptors left. */
+  /**
+   * Keeps the directory open, so that it can be synced even when the process has no file descriptors left.
+   */
   readonly #heldDirectory: FileLock;
   readonly #cache: EntryCache;
   /**
-   * The record that grows in memory, and its entries. A slot's offset counts from the record's start until it is
-   * written.
+   * The record that grows in memory, and its entries. A slot's offset counts from the record's start until it
+   * is written.
    */
   #gathering = new ByteWriter();
   #gatheredSlots: EntrySlot[] = [];
   /**
-   * The record that is being flushed, or that a full disk has not taken yet. The two writers are swapped with each
-   * flush.
+   * The record that is being flushed, or that a full disk has not taken yet. The two writers are swapped with
+   * each flush.
    */
   #flushing = new ByteWriter();
   #flushingSlots: EntrySlot[] = [];
@@ -104,8 +110,8 @@ export class LogStore {
   #droppableBelow = 0;
 
   /**
-   * Opens the log in `directory`, or creates it. Throws `LogDamageError` if it holds what this node cannot have
-   * written.
+   * Opens the log in `directory`, or creates it. Throws `LogDamageError` if it holds what this node cannot
+   * have written.
    */
   static open(
     env: LogStoreEnv,
@@ -113,8 +119,8 @@ export class LogStore {
     options: LogStoreOptions = DEFAULT_LOG_STORE_OPTIONS,
   ): LogStore {
     makeDurableDirectory(env.fs, directory);
-    // After a crash, one file may have the names of both a segment and a spare. Remove the spares first, or reusing that spare would
-    // overwrite the segment.
+    // After a crash, one file may have the names of both a segment and a spare. Remove the spares first, or
+    // reusing that spare would overwrite the segment.
     removeSpares(env.fs, directory);
     const heldDirectory = env.fs.holdDirectory(directory);
     try {
@@ -185,8 +191,8 @@ export class LogStore {
   }
 
   /**
-   * Appends entries, which replace the group's log from the first of them on, and a hard state. They can be read back
-   * at once and are durable after the next flush. The entries' data must never change.
+   * Appends entries, which replace the group's log from the first of them on, and a hard state. They can be
+   * read back at once and are durable after the next flush. The entries' data must never change.
    */
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[]): void {
     const log = this.group(group);
@@ -218,9 +224,9 @@ export class LogStore {
   /**
    * Writes what was added before the call, and makes it durable.
    *
-   * Rejects with `ENOSPC` when the disk is full. Nothing is lost: the next call tries the same record again, without
-   * what was added since. Any other failure is final, above all a failed sync (`LogSyncError`): the caller must stop
-   * the node.
+   * Rejects with `ENOSPC` when the disk is full. Nothing is lost: the next call tries the same record again,
+   * without what was added since. Any other failure is final, above all a failed sync (`LogSyncError`): the
+   * caller must stop the node.
    */
   async flush(): Promise<void> {
     const segment = this.#write();
@@ -266,7 +272,8 @@ export class LogStore {
   }
 
   /**
-   * Drops a group's entries up to and including `index`. Their effects must be durable, and no member may need them.
+   * Drops a group's entries up to and including `index`. Their effects must be durable, and no member may
+   * need them.
    */
   compact(group: GroupId, index: LogIndex): void {
     const log = this.group(group);
@@ -282,9 +289,10 @@ export class LogStore {
   }
 
   /**
-   * Drops the log of a replica that is removed from this node. Its hard state and the position of its last entry (the floor) stay forever,
-   * because a later replica of the group must honor the votes and acknowledgements of this one. Once the drop is durable, the caller may
-   * delete the data, and then calls `cleared`.
+   * Drops the log of a replica that is removed from this node. Its hard state and the position of its last
+   * entry (the floor) stay forever, because a later replica of the group must honor the votes and
+   * acknowledgements of this one. Once the drop is durable, the caller may delete the data, and then calls
+   * `cleared`.
    */
   drop(group: GroupId): void {
     const log = this.group(group);
@@ -308,9 +316,9 @@ export class LogStore {
   }
 
   /**
-   * Records outside of the log how far the log is durable. Recovery can then distinguish a damaged last record, which may have been
-   * acknowledged, from a write that a crash has interrupted. To be called about once a second. A full disk is ignored; any other failure is
-   * final (`LogSyncError`).
+   * Records outside of the log how far the log is durable. Recovery can then distinguish a damaged last
+   * record, which may have been acknowledged, from a write that a crash has interrupted. To be called about
+   * once a second. A full disk is ignored; any other failure is final (`LogSyncError`).
    */
   async noteEnd(): Promise<void> {
     try {
@@ -352,7 +360,10 @@ export class LogStore {
     this.#droppableBelow = this.#oldestNeeded();
   }
 
-  /** The segment for the next record: the newest one, or a new one if that is full or an allocated file is ready. */
+  /**
+   * The segment for the next record: the newest one, or a new one if that is full or an allocated file is
+   * ready.
+   */
   #segmentToWrite(): Segment {
     const last = this.#segments.at(-1)!;
     const isFull = last.end > this.#options.segmentBytes;
@@ -361,21 +372,23 @@ export class LogStore {
     try {
       return this.#beginSegment(last.number + 1, last.end);
     } catch (error) {
-      // Without a free file descriptor, let the segment grow beyond its usual size instead of stalling the log.
+      // Without a free file descriptor, let the segment grow beyond its usual size instead of stalling the
+      // log.
       if (!isOutOfDescriptors(error) || last.end > LOG_FILE_BYTES_MAX / 2) throw error;
       return last;
     }
   }
 
   /**
-   * Creates a segment. Its first record holds the hard state and the compaction point of every group, so earlier
-   * segments are needed for their entries only.
+   * Creates a segment. Its first record holds the hard state and the compaction point of every group, so
+   * earlier segments are needed for their entries only.
    */
   #beginSegment(number: number, previousEndsAt: number): Segment {
     const { fs } = this.#env;
     const path = `${this.#directory}/${segmentName(number)}`;
     const spare = this.#spare.take();
-    // A file with this name can only be left from a failed attempt to begin the segment, so nothing in it was acknowledged.
+    // A file with this name can only be left from a failed attempt to begin the segment, so nothing in it was
+    // acknowledged.
     if (spare === undefined) fs.remove(path);
     const file = openNew(fs, spare ?? path, spare !== undefined);
     const allocatedBytes = spare === undefined ? 0 : file.size();
@@ -383,8 +396,8 @@ export class LogStore {
     beginRecord(record);
     for (const [group, log] of this.#groups) {
       const { index, term } = log.compacted;
-      // The state in memory may be ahead of the disk. If none of the group's current entries is in a file, then all its entries in older
-      // segments are obsolete, and the restart mark makes recovery ignore them.
+      // The state in memory may be ahead of the disk. If none of the group's current entries is in a file,
+      // then all its entries in older segments are obsolete, and the restart mark makes recovery ignore them.
       if (log.oldestSegment === undefined) writeRestarted(record, group, index, term);
       else writeCompacted(record, group, index, term);
       writeHardState(record, group, log.hardState);
@@ -393,7 +406,8 @@ export class LogStore {
     const salt = recordSalt(number);
     sealRecord(record, { number, path, salt, allocatedBytes, end: SEGMENT_HEADER_BYTES, durable: 0 });
     try {
-      // A spare may be a renamed old segment. That rename must be durable first, or a crash could leave new contents under the old name.
+      // A spare may be a renamed old segment. That rename must be durable first, or a crash could leave new
+      // contents under the old name.
       if (spare !== undefined) this.#syncDirectory();
       file.write(segmentHeader(number, previousEndsAt), 0, SEGMENT_HEADER_BYTES, 0);
       file.write(record.view(), 0, record.length, SEGMENT_HEADER_BYTES);
@@ -431,8 +445,8 @@ export class LogStore {
   }
 
   /**
-   * Deletes the segments that no group needed when the last flush began: now the compaction marks that say so are
-   * durable.
+   * Deletes the segments that no group needed when the last flush began: now the compaction marks that say so
+   * are durable.
    */
   #dropSegments(): void {
     while (this.#segments[0]!.number < this.#droppableBelow) {

@@ -11,8 +11,8 @@ export interface LogWrite {
 }
 
 /**
- * A group's log writes that are not durable yet: those gathered since the last flush began, and those in the flush
- * under way.
+ * A group's log writes that are not durable yet: those gathered since the last flush began, and those in the
+ * flush under way.
  */
 export class LogWrites {
   #gathered: LogWrite | undefined;
@@ -36,7 +36,8 @@ export class LogWrites {
   }
 
   /**
-   * Holds messages back until everything written so far is durable. Returns false if it is: they may leave at once.
+   * Holds messages back until everything written so far is durable. Returns false if it is: they may leave at
+   * once.
    */
   hold(messages: readonly GroupMessage[]): boolean {
     const write = this.#gathered ?? this.#flushing;

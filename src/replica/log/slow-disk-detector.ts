@@ -4,12 +4,13 @@ import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * One sync that takes this long makes the disk slow. So do syncs of a quarter of this, if most of the last ones
-   * were.
+   * One sync that takes this long makes the disk slow. So do syncs of a quarter of this, if most of the last
+   * ones were.
    */
   readonly slowSyncMs: number;
   /**
-   * The disk must be fast for this long before it counts as fast again. Doubles if the disk soon becomes slow again.
+   * The disk must be fast for this long before it counts as fast again. Doubles if the disk soon becomes slow
+   * again.
    */
   readonly calmMs: number;
 }
@@ -24,11 +25,11 @@ const CALM_FACTOR_MAX = 64;
 const WINDOW_MS = 30_000;
 
 /**
- * Detects that this node's disk is too slow for a leader. All clients of a shard wait for its leader's log syncs,
- * while the followers with faster disks could do without them.
+ * Detects that this node's disk is too slow for a leader. All clients of a shard wait for its leader's log
+ * syncs, while the followers with faster disks could do without them.
  *
- * The duration of a sync is limited to the node's ticks during it: a process that was suspended must not blame its
- * disk.
+ * The duration of a sync is limited to the node's ticks during it: a process that was suspended must not
+ * blame its disk.
  */
 export class SlowDiskDetector {
   readonly #limits: SlowDiskLimits;
@@ -122,8 +123,8 @@ export class SlowDiskDetector {
   }
 
   /**
-   * A node that handed leadership over has little to sync, so its disk looks fast. If it is soon slow again, wait
-   * longer.
+   * A node that handed leadership over has little to sync, so its disk looks fast. If it is soon slow again,
+   * wait longer.
    */
   #noteSpell(nowMs: number): void {
     this.spells++;

@@ -10,7 +10,10 @@ export const COUNTED_ENTRIES_PER_SLICE = 4096;
 /** The estimate of a shard takes about as long as reading this many entries. */
 const ENTRIES_PER_ESTIMATE = 512;
 
-/** `undefined`: a key has expired by the clock but not by the log, so an entry must advance the log time first. */
+/**
+ * `undefined`: a key has expired by the clock but not by the log, so an entry must advance the log time
+ * first.
+ */
 export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTime>): Counted | undefined {
   const { keyspace, isExact } = request;
   const overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;

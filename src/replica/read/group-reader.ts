@@ -63,9 +63,10 @@ export class GroupReader {
   }
 
   /**
-   * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry first, either to advance the log
-   * time past a key that has expired by the clock, or with the command of `takePin`. `LOCKED`: the read must wait until locks are released. A stale
-   * read ignores them. `ON_DISK`, only with `mayMiss`: it must run again after the fetches of `DiskReads.takeWait`. `deletedKeysMax`: see
+   * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry
+   * first, either to advance the log time past a key that has expired by the clock, or with the command of
+   * `takePin`. `LOCKED`: the read must wait until locks are released. A stale read ignores them. `ON_DISK`,
+   * only with `mayMiss`: it must run again after the fetches of `DiskReads.takeWait`. `deletedKeysMax`: see
    * `readScanPage`.
    */
   read(
@@ -134,7 +135,10 @@ export class GroupReader {
     return transaction.metOverdueKey ? undefined : response;
   }
 
-  /** Does a short step of the sorting that the first scan after many writes needs. Returns whether the request can begin without a delay. */
+  /**
+   * Does a short step of the sorting that the first scan after many writes needs. Returns whether the request
+   * can begin without a delay.
+   */
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
     return (
@@ -149,7 +153,10 @@ export class GroupReader {
     return pin;
   }
 
-  /** The shards whose keys a request reads without a transaction. The later pages of a watch come from a snapshot. */
+  /**
+   * The shards whose keys a request reads without a transaction. The later pages of a watch come from a
+   * snapshot.
+   */
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
     if (request.kind === "scan" && request.shardEnd !== undefined)
       return shardsIn(shardRange(home, request.shardEnd));

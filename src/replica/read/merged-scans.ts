@@ -15,10 +15,16 @@ import { PageBuilder } from "./scan-page.ts";
 /** The first key of each shard that was searched before an interruption; `undefined`: the shard has none. */
 type FirstKeys = readonly (Uint8Array | undefined)[];
 
-/** Reads pages from several shards of a group in key order. It merges one iterator per shard, and copies only what it returns. */
+/**
+ * Reads pages from several shards of a group in key order. It merges one iterator per shard, and copies only
+ * what it returns.
+ */
 export class MergedScans {
   readonly #data: Pick<GroupData, "iterate">;
-  /** The engine remembers too few runs of deleted keys for all shards. Without this, an interrupted scan might never finish. */
+  /**
+   * The engine remembers too few runs of deleted keys for all shards. Without this, an interrupted scan might
+   * never finish.
+   */
   readonly #interrupted = new WeakMap<Scan, FirstKeys>();
 
   constructor(data: Pick<GroupData, "iterate">) {
@@ -47,7 +53,8 @@ export class MergedScans {
         const hasKey = iterator?.next();
         const { isInterrupted, shouldYield } = iterator ?? {};
         if (!isInterrupted) iterators.push(hasKey ? iterator : undefined);
-        // Each attempt finds the first key of at least one more shard, so the scan ends whatever the caches drop.
+        // Each attempt finds the first key of at least one more shard, so the scan ends whatever the caches
+        // drop.
         const yields = shouldYield && offset >= (known?.length ?? 0) && Number.isFinite(deletedKeysMax);
         if (isInterrupted || yields) {
           this.#interrupted.set(

@@ -1,10 +1,11 @@
 /**
- * The reads of one replica. A linearizable read must see every write that was acknowledged before it arrived. So it
- * waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until everything
- * committed by then is applied. A lease replaces the round to the majority where the read allows it. A stale read is
- * answered at once, by any replica.
+ * The reads of one replica. A linearizable read must see every write that was acknowledged before it arrived.
+ * So it waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until
+ * everything committed by then is applied. A lease replaces the round to the majority where the read allows
+ * it. A stale read is answered at once, by any replica.
  *
- * A transaction across groups may be acknowledged before this group has applied its part. So a read of a locked key waits for that part too.
+ * A transaction across groups may be acknowledged before this group has applied its part. So a read of a
+ * locked key waits for that part too.
  */
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
@@ -56,7 +57,10 @@ interface PostponedRead {
   readonly preparations?: number;
 }
 
-/** It keeps its progress, because batches may follow each other so closely that it could never start again and finish between two. */
+/**
+ * It keeps its progress, because batches may follow each other so closely that it could never start again and
+ * finish between two.
+ */
 interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
 }
@@ -65,10 +69,16 @@ interface ParkedRead extends ParkedRequest {
   readonly ready: PostponedRead;
 }
 
-/** After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted could starve it. */
+/**
+ * After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted
+ * could starve it.
+ */
 const PREPARATIONS_MAX = 256;
 
-/** After a miss, `answerAtOnce` declines this many calls. A read tries it twice, and each attempt that misses wastes a lookup. */
+/**
+ * After a miss, `answerAtOnce` declines this many calls. A read tries it twice, and each attempt that misses
+ * wastes a lookup.
+ */
 const SKIPPED_AT_ONCE = 15;
 
 /** Shorter responses are never postponed. */
@@ -142,7 +152,10 @@ export class ReadPath {
     this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
   }
 
-  /** The response from what this replica has applied. `undefined`: it is long, or must wait for a lock, an entry or the disk. */
+  /**
+   * The response from what this replica has applied. `undefined`: it is long, or must wait for a lock, an
+   * entry or the disk.
+   */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (this.#skippedAtOnce > 0) {
       this.#skippedAtOnce--;
@@ -157,8 +170,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers from what this replica has applied: at once, or by `servePostponed` if the response is long. Returns `false` if such an
-   * answer would have to wait and may not.
+   * Answers from what this replica has applied: at once, or by `servePostponed` if the response is long.
+   * Returns `false` if such an answer would have to wait and may not.
    */
   readStale(
     home: ShardId,
@@ -239,9 +252,9 @@ export class ReadPath {
   }
 
   /**
-   * How old this replica's data may be. A leader knows of everything that was committed until a majority last followed it,
-   * since later another node may have been elected. It must have committed an entry of its own term (Raft §8), and has to
-   * apply what is committed, which waits for its own disk.
+   * How old this replica's data may be. A leader knows of everything that was committed until a majority last
+   * followed it, since later another node may have been elected. It must have committed an entry of its own
+   * term (Raft §8), and has to apply what is committed, which waits for its own disk.
    */
   ageMs(nowMs: number): number {
     this.noticePause();
@@ -266,12 +279,13 @@ export class ReadPath {
   }
 
   /**
-   * Asks the core to confirm leadership for the reads that were queued. Refuses them if this node does not lead.
+   * Asks the core to confirm leadership for the reads that were queued. Refuses them if this node does not
+   * lead.
    */
   submit(): void {
     this.noticePause();
-    // The time must be read after the reads arrived and after the check for pauses: with an earlier time a lease that
-    // has ended would seem to hold.
+    // The time must be read after the reads arrived and after the check for pauses: with an earlier time a
+    // lease that has ended would seem to hold.
     const nowMs = this.#deps.clock.nowMs();
     this.#deps.stats.errors += this.#queue.submit(
       (byLease) => this.#core.readIndex(nowMs, byLease),
@@ -290,9 +304,9 @@ export class ReadPath {
   }
 
   /**
-   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the long responses for
-   * which `turn` has nothing left: short ones must not wait behind them. `moveLogTime` proposes an entry, which gives
-   * the log the leader's current time; `undefined`: this node does not lead.
+   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the
+   * long responses for which `turn` has nothing left: short ones must not wait behind them. `moveLogTime`
+   * proposes an entry, which gives the log the leader's current time; `undefined`: this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     this.#serveUnlocked(nowMs, turn, moveLogTime);
@@ -376,7 +390,8 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
-    // Only the leader holds back the next batch for waiting reads, so on any other node the key may never be free.
+    // Only the leader holds back the next batch for waiting reads, so on any other node the key may never be
+    // free.
     if (this.#core.role !== "leader") {
       this.#deps.stats.errors++;
       sink.reply(requestId, notLeader());
@@ -422,8 +437,8 @@ export class ReadPath {
   }
 
   /**
-   * If this machine was suspended, its monotonic clock stood still for an unknown time. Then a lease may have ended, and data that seem
-   * current may be old.
+   * If this machine was suspended, its monotonic clock stood still for an unknown time. Then a lease may have
+   * ended, and data that seem current may be old.
    */
   noticePause(): void {
     const pauses = this.#deps.pauses?.check() ?? 0;
@@ -435,8 +450,9 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has expired by the clock but not by
-   * the log: an entry has to move the log's time first (`docs/internals/decisions/time-to-live.md`).
+   * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has
+   * expired by the clock but not by the log: an entry has to move the log's time first
+   * (`docs/internals/decisions/time-to-live.md`).
    */
   #serve(
     reads: readonly WaitingRead[],

@@ -34,8 +34,8 @@ export interface ReadyReads {
 }
 
 /**
- * The reads of a shard that wait: gathered, then in a round until a majority confirms it, then until its index is
- * applied. Reads that accept a lease have their own rounds, which may be confirmed earlier.
+ * The reads of a shard that wait: gathered, then in a round until a majority confirms it, then until its
+ * index is applied. Reads that accept a lease have their own rounds, which may be confirmed earlier.
  */
 export class ReadQueue {
   #gathered: WaitingRead[] = [];
@@ -62,8 +62,9 @@ export class ReadQueue {
   }
 
   /**
-   * Calls `open` for the gathered reads, to begin a round with or without a lease. If it returns `undefined`, because
-   * this node does not lead, the reads are answered with `refusal`. Returns the number of refused reads.
+   * Calls `open` for the gathered reads, to begin a round with or without a lease. If it returns `undefined`,
+   * because this node does not lead, the reads are answered with `refusal`. Returns the number of refused
+   * reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
     // Lease reads first: behind an open round they would not be confirmed at once.

@@ -23,7 +23,10 @@ export interface ReadTime {
   checksClockExpiry: boolean;
 }
 
-/** A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of a group. */
+/**
+ * A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of
+ * a group.
+ */
 export class ReadTransaction implements Transaction {
   readonly scope: GroupScope;
   readonly buffers: BufferPool;
@@ -36,7 +39,10 @@ export class ReadTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  /** Whether the result is invalid, because the transaction met a key that has expired by the clock but not by the log. */
+  /**
+   * Whether the result is invalid, because the transaction met a key that has expired by the clock but not by
+   * the log.
+   */
   metOverdueKey = false;
   readonly #data: GroupData;
   #logMs = 0;
@@ -100,7 +106,8 @@ export class ReadTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
-      // The result is discarded. A long read of the hash would pause, and keep its snapshot until it times out.
+      // The result is discarded. A long read of the hash would pause, and keep its snapshot until it times
+      // out.
       this.metOverdueKey = true;
       return undefined;
     }

@@ -15,10 +15,10 @@ const SKIPPED_BYTES_PER_KEY = 256;
 export const SKIPPED_KEYS_PER_TURN = 10_000;
 
 /**
- * Reads one page of a scan in a shard. `gte` and `lt` bound the keyspace in the engine; keys are returned without the
- * prefix `gte`. Returns `undefined` if `isOverdue` is true for the deadline of a key: the page may
- * neither hold the key nor leave it out. With `deletedKeysMax`, which also limits the skipped collections and expired values, the page
- * may be unfinished: see `continuationOf`.
+ * Reads one page of a scan in a shard. `gte` and `lt` bound the keyspace in the engine; keys are returned
+ * without the prefix `gte`. Returns `undefined` if `isOverdue` is true for the deadline of a key: the page
+ * may neither hold the key nor leave it out. With `deletedKeysMax`, which also limits the skipped collections
+ * and expired values, the page may be unfinished: see `continuationOf`.
  */
 export function readScanPage(
   engine: Pick<Engine, "iterate">,
@@ -52,8 +52,8 @@ export function readScanPage(
 }
 
 /**
- * The scan to run in a later turn if `page` is empty but unfinished; `undefined`: `page` is the response. Clients continue after the last
- * key of a page, so they would take an empty one for the end.
+ * The scan to run in a later turn if `page` is empty but unfinished; `undefined`: `page` is the response.
+ * Clients continue after the last key of a page, so they would take an empty one for the end.
  */
 export function continuationOf<Range extends KeyRange>(scan: Range, page: ScanPage): Range | undefined {
   if (!page.more || page.entries.length > 0) return undefined;
@@ -91,12 +91,18 @@ export class PageBuilder {
     return this.#skipsLeft <= 0 || this.#yields(source);
   }
 
-  /** A scan within a transaction has no limit of skips. It cannot continue in a later turn, so a short page would gain nothing. */
+  /**
+   * A scan within a transaction has no limit of skips. It cannot continue in a later turn, so a short page
+   * would gain nothing.
+   */
   #yields(source: EngineIterator): boolean {
     return source.shouldYield === true && this.#skipsLeft !== Number.POSITIVE_INFINITY;
   }
 
-  /** Whether the scan leaves the entry out. The engine keeps an expired value with a revision until the leader has logged its deletion. */
+  /**
+   * Whether the scan leaves the entry out. The engine keeps an expired value with a revision until the leader
+   * has logged its deletion.
+   */
   skips(entry: EngineIterator): boolean {
     const isWanted = !entry.isCollection || this.#range.withTypes === true;
     if (isWanted && !hasExpired(endOf(entry), this.#logMs)) return false;

@@ -14,7 +14,7 @@ export interface ScanSnapshotDependencies {
   readonly random: Random;
   /** This node, where clients continue their scans. */
   readonly self: { readonly node: NodeId; readonly address: string };
-  /** Most snapshots at the same time. */
+  /** The maximum number of snapshots at the same time. */
   readonly max: number;
 }
 
@@ -47,8 +47,8 @@ const GONE = errorResponse(
 );
 
 /**
- * Snapshots of shards that clients scan page by page. Each pins data in the engine. So it has a lease, which every
- * use renews: a client that does not return costs the node little.
+ * Snapshots of shards that clients scan page by page. Each pins data in the engine. So it has a lease, which
+ * every use renews: a client that does not return costs the node little.
  *
  * A snapshot belongs to the node that took it. It survives a change of leaders and ends with the process.
  */
@@ -94,7 +94,10 @@ export class ScanSnapshots {
     return { kind: "snapshot", snapshot: id, ...self };
   }
 
-  /** Answers with a page of a snapshot. Pages are read one by one, and the node does its other work in between. */
+  /**
+   * Answers with a page of a snapshot. Pages are read one by one, and the node does its other work in
+   * between.
+   */
   scan(request: Scan, sink: ReplySink, requestId: number): void {
     this.#waiting.push({ request, sink, requestId });
     if (this.#waiting.length === 1) this.#deps.clock.endOfTurn(this.#scanNext);
@@ -119,7 +122,10 @@ export class ScanSnapshots {
     return readScanPage(this.#deps.engine, gte, lt, request, as, NEVER_PAST)!;
   }
 
-  /** Returns a snapshot that was opened for this shard and keyspace, and renews its lease. It covers the whole engine. */
+  /**
+   * Returns a snapshot that was opened for this shard and keyspace, and renews its lease. It covers the whole
+   * engine.
+   */
   renew(id: number, shard: ShardId | undefined, keyspace: KeyspaceId | undefined): Leased | undefined {
     const leased = this.#leased.get(id);
     if (leased === undefined || leased.shard !== shard || leased.keyspace !== keyspace) return undefined;

@@ -1,13 +1,15 @@
 import type { LogIndex } from "../../../protocol/ids.ts";
 
 /**
- * The age of a follower's data. A leader says how far it had committed at some time; once this replica has applied that
- * much, it has all that was committed by then.
+ * The age of a follower's data. A leader says how far it had committed at some time; once this replica has
+ * applied that much, it has all that was committed by then.
  */
 export class Staleness {
   /** This replica has everything that was committed before this time. */
   #currentAtMs = Number.NEGATIVE_INFINITY;
-  /** What a leader had committed at `#commitAtMs`, as long as it is not applied; `undefined`: nothing is open. */
+  /**
+   * What a leader had committed at `#commitAtMs`, as long as it is not applied; `undefined`: nothing is open.
+   */
   #commit: LogIndex | undefined;
   #commitAtMs = 0;
 

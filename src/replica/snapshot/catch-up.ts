@@ -1,8 +1,9 @@
 import { type LogIndex, logIndex } from "../../../protocol/ids.ts";
 
 /**
- * A member that has received a snapshot and now reads the entries that were written during the transfer. That takes longer for a
- * larger group, so there is no fixed time limit: the leader keeps its log for as long as the member's lag shrinks in every period.
+ * A member that has received a snapshot and now reads the entries that were written during the transfer. That
+ * takes longer for a larger group, so there is no fixed time limit: the leader keeps its log for as long as
+ * the member's lag shrinks in every period.
  */
 export class CatchUp {
   readonly #periodMs: number;

@@ -13,8 +13,8 @@ interface Group {
  * One group's data in the node's engine.
  *
  * The space has two banks, of which one is active. A snapshot is received into the inactive bank, so a failed
- * transfer leaves the data as it was. Then the group switches banks, and the old bank is cleared. Which bank is
- * active is stored with the applied index, so a crash leaves either the old state or the new one.
+ * transfer leaves the data as it was. Then the group switches banks, and the old bank is cleared. Which bank
+ * is active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
 export class GroupSpace {
   readonly #group: Group;
@@ -52,7 +52,10 @@ export class GroupSpace {
     return this.#batch !== undefined;
   }
 
-  /** Clears the inactive bank, which may hold a failed transfer or the data from before a switch. Expensive: it sorts the memtable. */
+  /**
+   * Clears the inactive bank, which may hold a failed transfer or the data from before a switch. Expensive:
+   * it sorts the memtable.
+   */
   clearInactive(): void {
     // May hold entries of a damaged part.
     this.#batch = undefined;
@@ -67,7 +70,10 @@ export class GroupSpace {
     if (batch !== undefined) this.#engine.writeUnlogged(batch);
   }
 
-  /** One iterator per shard over the active bank as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`. */
+  /**
+   * One iterator per shard over the active bank as of `snapshot`, at the log time `now`. Keys have a prefix
+   * of `DATA_PREFIX_BYTES`.
+   */
   iterate(snapshot: Snapshot, now: number): EngineIterator[] {
     return shardsIn(this.shards).map((shard) => {
       const [gte, lt] = this.#keys.span(shard, this.bank);

@@ -7,7 +7,10 @@ import type { GroupSpace } from "./group-space.ts";
 /** Reads the values and pages of a group for a backup, as they were at the moment of construction. */
 export class RowCursor {
   readonly #snapshot: Snapshot;
-  /** By shard. All are opened at the start, because the engine may later drop keys that expire after the snapshot. */
+  /**
+   * By shard. All are opened at the start, because the engine may later drop keys that expire after the
+   * snapshot.
+   */
   readonly #iterators: readonly EngineIterator[];
   readonly #first: ShardId;
   #offset = 0;
@@ -18,7 +21,10 @@ export class RowCursor {
     this.#iterators = space.iterate(this.#snapshot, logTimeMs);
   }
 
-  /** Adds at most `rowsMax` rows, and stops once they have `bytesMax` bytes or the disk has blocked the turn. Returns `false` at the end. Throws as engine iterators do. */
+  /**
+   * Adds at most `rowsMax` rows, and stops once they have `bytesMax` bytes or the disk has blocked the turn.
+   * Returns `false` at the end. Throws as engine iterators do.
+   */
   read(writer: RowWriter, rowsMax: number, bytesMax: number): boolean {
     const end = writer.byteLength + bytesMax;
     for (let rows = 0; rows < rowsMax && writer.byteLength < end; rows++) {

@@ -47,9 +47,9 @@ export class SnapshotExchange {
   }
 
   /**
-   * Begins to send the shard as it is now, and ends an earlier stream to the same node: two streams would take the
-   * receiver from each other. If the budget has no room, `tick` begins the stream later. Must be called when the
-   * engine holds exactly the applied entries.
+   * Begins to send the shard as it is now, and ends an earlier stream to the same node: two streams would
+   * take the receiver from each other. If the budget has no room, `tick` begins the stream later. Must be
+   * called when the engine holds exactly the applied entries.
    */
   begin(to: NodeId, term: Term): void {
     const { self, group, clock, space, sizes, budget, log, send } = this.#deps;
@@ -78,8 +78,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Handles an acknowledgement. Returns the index that the receiver has now, "failed", or `undefined` while the
-   * stream goes on.
+   * Handles an acknowledgement. Returns the index that the receiver has now, "failed", or `undefined` while
+   * the stream goes on.
    */
   acknowledged(ack: SnapshotAck): LogIndex | "failed" | undefined {
     const sender = this.#senders.find((candidate) => candidate.isAnsweredBy(ack));
@@ -117,9 +117,9 @@ export class SnapshotExchange {
   }
 
   /**
-   * Continues the streams, and begins those that waited for the budget. Returns the members to which sending has
-   * failed. `replicas`: the other members, as the core knows them. To be called when the engine holds exactly the
-   * applied entries.
+   * Continues the streams, and begins those that waited for the budget. Returns the members to which sending
+   * has failed. `replicas`: the other members, as the core knows them. To be called when the engine holds
+   * exactly the applied entries.
    */
   tick(term: Term, replicas: readonly Replica[]): readonly NodeId[] {
     // A removed member does not respond. Its stream would use up the node's budget until it times out.
@@ -135,8 +135,8 @@ export class SnapshotExchange {
       const replica = replicas.find(({ node }) => node === to);
       // The node was removed, or has caught up without a snapshot.
       if (replica?.state !== "snapshot") continue;
-      // A stream to an unreachable member would block others until it fails. The core asks again once the member is
-      // back.
+      // A stream to an unreachable member would block others until it fails. The core asks again once the
+      // member is back.
       if (replica.active) this.begin(to, term);
       else failed.push(to);
     }
@@ -159,9 +159,9 @@ export class SnapshotExchange {
   }
 
   /**
-   * The oldest index that snapshots need the log to keep; `undefined`: none does. A member continues from the log
-   * after its snapshot. If the log were compacted before it has caught up, it would need another snapshot.
-   * `replicas`: the other members and what they have; empty if this replica does not lead.
+   * The oldest index that snapshots need the log to keep; `undefined`: none does. A member continues from the
+   * log after its snapshot. If the log were compacted before it has caught up, it would need another
+   * snapshot. `replicas`: the other members and what they have; empty if this replica does not lead.
    */
   oldestNeeded(
     replicas: readonly { readonly node: NodeId; readonly matchIndex: LogIndex }[],
@@ -177,7 +177,10 @@ export class SnapshotExchange {
     return needed.length === 0 ? undefined : logIndex(Math.min(...needed));
   }
 
-  /** Whether a member is receiving a snapshot or catching up after one. A new leader might have to start again. */
+  /**
+   * Whether a member is receiving a snapshot or catching up after one. A new leader might have to start
+   * again.
+   */
   get hasLaggingReceiver(): boolean {
     return this.#senders.length > 0 || this.#catchUps?.values().some(({ isLagging }) => isLagging) === true;
   }

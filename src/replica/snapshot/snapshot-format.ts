@@ -1,6 +1,7 @@
 /**
- * The parts in which a snapshot is sent: first slices of the head (`snapshot-head.ts`), then the entries of each shard
- * in key order. A marker before an entry skips to a later shard of the group, so a group of one shard has no markers.
+ * The parts in which a snapshot is sent: first slices of the head (`snapshot-head.ts`), then the entries of
+ * each shard in key order. A marker before an entry skips to a later shard of the group, so a group of one
+ * shard has no markers.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import type { StoredEntry } from "../../storage/engine.ts";
@@ -13,11 +14,14 @@ export type { SnapshotHead } from "./snapshot-head.ts";
 export interface SnapshotSizes {
   /** Target size of a part. A part with one larger value exceeds it. */
   readonly partBytes: number;
-  /** Most bytes of unacknowledged parts. They stay in memory, to be sent again. A single part may exceed this. */
+  /**
+   * The maximum number of bytes of unacknowledged parts. They stay in memory, to be sent again. A single part
+   * may exceed this.
+   */
   readonly windowBytes: number;
   /**
-   * A transfer without progress fails after this time. A receiver that has got the whole snapshot has the same time
-   * to reduce its lag (`CatchUp`). Must exceed the one second after which parts are sent again.
+   * A transfer without progress fails after this time. A receiver that has got the whole snapshot has the
+   * same time to reduce its lag (`CatchUp`). Must exceed the one second after which parts are sent again.
    */
   readonly giveUpMs: number;
 }
@@ -64,7 +68,10 @@ export class EntriesPart {
     this.#writer.uint(offset);
   }
 
-  /** Only values of feature level 3 have a revision, so earlier versions never receive the two items before the key. */
+  /**
+   * Only values of feature level 3 have a revision, so earlier versions never receive the two items before
+   * the key.
+   */
   add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     if (revision !== 0) {
       this.#writer.uint(revision);
@@ -93,7 +100,10 @@ export class EntriesPart {
 /** Receives an entry. Its bytes are borrowed. */
 export type EntryVisitor = (key: Uint8Array, entry: StoredEntry, shardOffset: number) => void;
 
-/** Reads the parts of a stream in order, and joins the slices of the head. No slice may follow the first entries. */
+/**
+ * Reads the parts of a stream in order, and joins the slices of the head. No slice may follow the first
+ * entries.
+ */
 export class PartReader {
   #slices: Uint8Array[] = [];
   #bytes = 0;
@@ -101,7 +111,8 @@ export class PartReader {
   #shardOffset = 0;
 
   /**
-   * Reads a part and passes its entries to `visit`. Throws `ProtocolError` (BAD_REQUEST), perhaps after some visits.
+   * Reads a part and passes its entries to `visit`. Throws `ProtocolError` (BAD_REQUEST), perhaps after some
+   * visits.
    */
   read(part: Uint8Array, visit: EntryVisitor): void {
     const reader = new CborReader(part);

@@ -1,6 +1,7 @@
 /**
- * The head of a snapshot: everything about the group that is not in its keys, such as the applied index, the members
- * and the client sessions. It replaces the state of a replica, so a receiver checks all of it before it uses any.
+ * The head of a snapshot: everything about the group that is not in its keys, such as the applied index, the
+ * members and the client sessions. It replaces the state of a replica, so a receiver checks all of it before
+ * it uses any.
  */
 
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
@@ -11,7 +12,10 @@ import { list, node, type Schema, whole } from "../../../protocol/schema.ts";
 import type { Membership } from "../../raft/configuration.ts";
 import { type PlainMembership, plainMembership } from "../group-meta.ts";
 
-/** Longest head. Most of it are sessions, which are bounded so that they fit (`group-sessions.ts`). */
+/**
+ * The maximum size of a head. Most of it is sessions, which are bounded so that they fit
+ * (`group-sessions.ts`).
+ */
 export const HEAD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface SnapshotHead {
@@ -49,8 +53,8 @@ export function encodeHead(head: SnapshotHead): Uint8Array {
 }
 
 /**
- * Decodes the head that a leader of `leaderTerm` sent. Throws `ProtocolError` (BAD_REQUEST) for impossible values.
- * `checkDump` does the same for the dump.
+ * Decodes the head that a leader of `leaderTerm` sent. Throws `ProtocolError` (BAD_REQUEST) for impossible
+ * values. `checkDump` does the same for the dump.
  */
 export function decodeHead(
   bytes: Uint8Array,

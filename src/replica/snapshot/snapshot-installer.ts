@@ -16,10 +16,10 @@ type Dependencies = Pick<
 /**
  * Installs a received snapshot in place of the replica's data and log (InstallSnapshot, Raft §7).
  *
- * The core decides whether to install it. From then on the snapshot is the replica's state in memory. Until the
- * engine has it in durable tables, a crash would bring the old state back, so no message may reveal the new one. The
- * group stands still meanwhile, except that it answers its leader's heartbeats: otherwise the leader would take this
- * replica for dead, and reads would have to wait for others.
+ * The core decides whether to install it. From then on the snapshot is the replica's state in memory. Until
+ * the engine has it in durable tables, a crash would bring the old state back, so no message may reveal the
+ * new one. The group stands still meanwhile, except that it answers its leader's heartbeats: otherwise the
+ * leader would take this replica for dead, and reads would have to wait for others.
  */
 export class SnapshotInstaller {
   readonly #deps: Dependencies;
@@ -40,7 +40,10 @@ export class SnapshotInstaller {
     return this.#installing !== undefined;
   }
 
-  /** Whether the received snapshot is from after a split that took the shard away. The core has its members before `begin`. */
+  /**
+   * Whether the received snapshot is from after a split that took the shard away. The core has its members
+   * before `begin`.
+   */
   excludes(shard: ShardId): boolean {
     return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;
   }
@@ -80,8 +83,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Answers a message during an installation. Only heartbeats of the current leader get a reply: it says that this
-   * replica follows no newer leader, which is true whatever its state.
+   * Answers a message during an installation. Only heartbeats of the current leader get a reply: it says that
+   * this replica follows no newer leader, which is true whatever its state.
    */
   answer(message: GroupMessage): void {
     if (message.kind !== "heartbeat" || message.quiesce || message.term !== this.#core.term) return;

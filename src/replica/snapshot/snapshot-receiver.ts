@@ -26,8 +26,8 @@ export interface Taken {
 }
 
 /**
- * A stream is identified by the leader's term and a number that the leader counts up. No node leads one term in two
- * lives.
+ * A stream is identified by the leader's term and a number that the leader counts up. No node leads one term
+ * in two lives.
  */
 interface Stream {
   readonly from: NodeId;
@@ -41,12 +41,13 @@ interface Stream {
 }
 
 /**
- * Receives a snapshot from a leader. The entries go to the inactive bank of the group's space and mean nothing until
- * the group switches banks.
+ * Receives a snapshot from a leader. The entries go to the inactive bank of the group's space and mean
+ * nothing until the group switches banks.
  *
- * Parts are taken in order, each once, and acknowledged once they are in the engine. During a write stall no stream begins. One that has
- * begun continues until the sender's window is full, because `HeldAcks` withholds the acknowledgements; a dropped part would come again only
- * after a second. A newer stream replaces an older one. Damage or an impossible value ends the stream and changes nothing else.
+ * Parts are taken in order, each once, and acknowledged once they are in the engine. During a write stall no
+ * stream begins. One that has begun continues until the sender's window is full, because `HeldAcks` withholds
+ * the acknowledgements; a dropped part would come again only after a second. A newer stream replaces an older
+ * one. Damage or an impossible value ends the stream and changes nothing else.
  */
 export class SnapshotReceiver {
   readonly #self: NodeId;
@@ -125,7 +126,8 @@ export class SnapshotReceiver {
       if (shard >= end) throw new ProtocolError("BAD_REQUEST", `the group does not serve shard ${shard}`);
       this.#space.add(shard, key, entry);
     });
-    // The head is checked as soon as it is complete, so a bad snapshot is refused before most of its data is sent.
+    // The head is checked as soon as it is complete, so a bad snapshot is refused before most of its data is
+    // sent.
     if (stream.head === undefined && (reader.hasEntries || part.last)) {
       stream.head = decodeHead(reader.takeHead(), stream.term, this.#checkDump);
     }

@@ -11,7 +11,10 @@ import type { StreamBudget } from "./stream-budget.ts";
 
 /** Unacknowledged parts are sent again after this time, which doubles with each try. */
 const RESEND_MS = 1000;
-/** A receiver drops the first parts during a write stall, and all while its disk is full. It must get them again before the whole transfer fails. */
+/**
+ * A receiver drops the first parts during a write stall, and all while its disk is full. It must get them
+ * again before the whole transfer fails.
+ */
 const RESEND_MS_MAX = 4000;
 
 export interface SenderDependencies {
@@ -31,8 +34,8 @@ export interface SenderDependencies {
 
 /**
  * Sends one snapshot to one node. The snapshot is the group at the moment of construction, however it changes
- * meanwhile. At most one window of parts is in memory. Unacknowledged parts are sent again after a while, and when a
- * connection returns.
+ * meanwhile. At most one window of parts is in memory. Unacknowledged parts are sent again after a while, and
+ * when a connection returns.
  */
 export class SnapshotSender {
   readonly to: NodeId;
@@ -40,7 +43,10 @@ export class SnapshotSender {
   readonly #deps: SenderDependencies;
   readonly #head: Uint8Array;
   readonly #snapshot: Snapshot | undefined;
-  /** By shard. All are opened at the start, because the engine may later drop keys that expire after the snapshot. */
+  /**
+   * By shard. All are opened at the start, because the engine may later drop keys that expire after the
+   * snapshot.
+   */
   readonly #iterators: readonly EngineIterator[];
   /** The shard that is being read, and that of the last entry. */
   #offset = 0;
@@ -121,8 +127,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Continues within the budget, and sends unacknowledged parts again when it is time. Returns false if the transfer
-   * has failed.
+   * Continues within the budget, and sends unacknowledged parts again when it is time. Returns false if the
+   * transfer has failed.
    */
   tick(): boolean {
     const nowMs = this.#deps.nowMs();

@@ -1,11 +1,13 @@
 import type { Clock } from "../../env/env.ts";
 
 export interface StreamLimits {
-  /** Most snapshots that are sent at the same time. */
+  /** The maximum number of snapshots that are sent at the same time. */
   readonly streams: number;
-  /** Most bytes per second of all snapshots together, on average. */
+  /** The maximum number of bytes per second of all snapshots together, on average. */
   readonly bytesPerSecond: number;
-  /** Budget that was not used is saved up for this long. Must exceed the time between two attempts to send. */
+  /**
+   * Budget that was not used is saved up for this long. Must exceed the time between two attempts to send.
+   */
   readonly burstMs: number;
 }
 

@@ -28,7 +28,9 @@ interface PendingSplit {
 
 const EARLY_MESSAGES_MAX = 8;
 
-/** The splits that a replica has received but not applied. Another leader may still overwrite their entries. */
+/**
+ * The splits that a replica has received but not applied. Another leader may still overwrite their entries.
+ */
 export class PendingSplits {
   readonly #log: GroupLog;
   readonly #core: Pick<RaftCore, "commitIndex" | "membership">;
@@ -54,8 +56,8 @@ export class PendingSplits {
   }
 
   /**
-   * Whether the child of a split may have a log on this node, whose initial state exists only as entries of the parent. Neither a snapshot
-   * nor a removal may drop these entries.
+   * Whether the child of a split may have a log on this node, whose initial state exists only as entries of
+   * the parent. Neither a snapshot nor a removal may drop these entries.
    */
   get isReplaying(): boolean {
     return this.#splits.some(({ isReplayed }) => isReplayed);
@@ -66,7 +68,10 @@ export class PendingSplits {
     return this.#splits.some(({ index, term }) => this.#log.term(index) === term);
   }
 
-  /** Whether the shard's members may differ from the replica's latest configuration. Leaderless keyspaces use that before it is applied. */
+  /**
+   * Whether the shard's members may differ from the replica's latest configuration. Leaderless keyspaces use
+   * that before it is applied.
+   */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {
       if (at <= shard && (isReplayed || index < this.#core.membership.index)) return true;
@@ -74,7 +79,10 @@ export class PendingSplits {
     return false;
   }
 
-  /** Keeps the first messages of a child's leader, which has applied the split one round trip before its followers. */
+  /**
+   * Keeps the first messages of a child's leader, which has applied the split one round trip before its
+   * followers.
+   */
   hold(child: GroupId, early: EarlyMessage): void {
     const messages = this.#splits.findLast(({ at }) => groupOfShard(at) === child)?.messages;
     if (messages !== undefined && messages.length < EARLY_MESSAGES_MAX) messages.push(early);

@@ -24,8 +24,9 @@ export interface ProposerDependencies {
 const HOLD_TICKS_MIN = 2;
 
 /**
- * Proposes a split on the leader. It first holds new writes until the log is applied and every member has all of it. So no pending write or
- * pin precedes the split, and no member needs a snapshot, which would skip the split.
+ * Proposes a split on the leader. It first holds new writes until the log is applied and every member has all
+ * of it. So no pending write or pin precedes the split, and no member needs a snapshot, which would skip the
+ * split.
  */
 export class SplitProposer {
   readonly #deps: ProposerDependencies;
@@ -63,7 +64,10 @@ export class SplitProposer {
     this.#holdTicks = Math.min(2 * this.#holdTicks, this.#deps.electionTicks);
   }
 
-  /** Proposes the split if the group is ready. The write queue then executes nothing until the entry is applied. */
+  /**
+   * Proposes the split if the group is ready. The write queue then executes nothing until the entry is
+   * applied.
+   */
   advance(): void {
     const request = this.#request;
     if (request === undefined) return;
@@ -77,7 +81,10 @@ export class SplitProposer {
     this.#request = undefined;
   }
 
-  /** The group has split. A request from before may name a point that the cluster has not approved for the new range. */
+  /**
+   * The group has split. A request from before may name a point that the cluster has not approved for the new
+   * range.
+   */
   cancel(): void {
     this.#request = undefined;
   }

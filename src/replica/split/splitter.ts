@@ -1,15 +1,19 @@
 /**
- * Splits a group in two. The parent keeps the lower shards, and a new group, the child, takes the upper ones. Engine keys contain the
- * shard and not the group, so no data moves. `docs/internals/decisions/splitting-groups.md` explains why each step is safe.
+ * Splits a group in two. The parent keeps the lower shards, and a new group, the child, takes the upper ones.
+ * Engine keys contain the shard and not the group, so no data moves.
+ * `docs/internals/decisions/splitting-groups.md` explains why each step is safe.
  *
  *  1. The leader proposes the split as an entry of its own (`split-proposer.ts`), at index I in term T.
- *  2. Each replica applies the entry and creates its replica of the child. The child's log continues after (I, T) with the same members, and
+ *  2. Each replica applies the entry and creates its replica of the child. The child's log continues after
+ *     (I, T) with the same members, and
  *     the leader of term T leads the child too. So the child needs no election.
- *  3. The child's leader commits an entry and reports the new group, and the cluster metadata records both ranges. Until then, neither group
+ *  3. The child's leader commits an entry and reports the new group, and the cluster metadata records both
+ *     ranges. Until then, neither group
  *     changes its members or compacts entries that a member lacks.
  *
- * The Raft log is the write-ahead log of a split, so no write waits for the engine. The parent logs that I is committed before the child logs
- * anything. A node that restarts before its next flush therefore replays the split without a leader, and finds the child's log.
+ * The Raft log is the write-ahead log of a split, so no write waits for the engine. The parent logs that I is
+ * committed before the child logs anything. A node that restarts before its next flush therefore replays the
+ * split without a leader, and finds the child's log.
  */
 import { logIndex } from "../../../protocol/ids.ts";
 import type { Split } from "../../../protocol/log/log-command.ts";

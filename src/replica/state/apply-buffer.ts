@@ -12,19 +12,26 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 const PAGE_BYTES = 2048;
 
 /**
- * The write buffer between the groups of a node and their shared engine. It batches the writes of applied entries, so that the engine gets
- * one batch per turn of the event loop and not one per command.
+ * The write buffer between the groups of a node and their shared engine. It batches the writes of applied
+ * entries, so that the engine gets one batch per turn of the event loop and not one per command.
  *
- * It also holds two caches for the pages of collections (`docs/internals/decisions/page-caches.md`). Kept pages are decoded pages that a
- * leader reuses between commands. Resident pages hold applied edits that the engine does not have yet.
+ * It also holds two caches for the pages of collections (`docs/internals/decisions/page-caches.md`). Kept
+ * pages are decoded pages that a leader reuses between commands. Resident pages hold applied edits that the
+ * engine does not have yet.
  */
 export class ApplyBuffer {
-  /** For the values that an entry edits, and for the pages that a read decodes. The node does one of each at a time. */
+  /**
+   * For the values that an entry edits, and for the pages that a read decodes. The node does one of each at a
+   * time.
+   */
   readonly editBuffers = new BufferPool();
   readonly pageBuffers = new BufferPool();
   readonly keptPages: KeptPages;
   readonly residentPages: ResidentPages;
-  /** The size of the edits that went into resident pages, and not into the memtable, since the memtable was last sealed. */
+  /**
+   * The size of the edits that went into resident pages, and not into the memtable, since the memtable was
+   * last sealed.
+   */
   absorbedBytes = 0;
   readonly disk: DiskReads | undefined;
   readonly #engine: Engine;
@@ -39,9 +46,9 @@ export class ApplyBuffer {
   }
 
   /**
-   * The bytes that the engine must add to the size of its memtable when it decides whether to seal it. Without the absorbed edits, writes
-   * to a few pages would never cause a seal. The Raft log can be compacted only after a seal, so the log and its replay after a crash would
-   * grow without bound.
+   * The bytes that the engine must add to the size of its memtable when it decides whether to seal it.
+   * Without the absorbed edits, writes to a few pages would never cause a seal. The Raft log can be compacted
+   * only after a seal, so the log and its replay after a crash would grow without bound.
    */
   get heldBytes(): number {
     return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
@@ -57,7 +64,10 @@ export class ApplyBuffer {
     this.#batch.delete(key);
   }
 
-  /** Deletes the keys in [gte, lt). Unless `isOccupied`, it first checks whether there are any, which sorts the memtable. */
+  /**
+   * Deletes the keys in [gte, lt). Unless `isOccupied`, it first checks whether there are any, which sorts
+   * the memtable.
+   */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {
       this.#batch.deleteRange(gte, lt);
@@ -67,7 +77,10 @@ export class ApplyBuffer {
     if (found.next()) this.#batch.deleteRange(gte, lt);
   }
 
-  /** Writes the batch to the engine's memtable. It skips the engine's write-ahead log, because the Raft log already has these writes. */
+  /**
+   * Writes the batch to the engine's memtable. It skips the engine's write-ahead log, because the Raft log
+   * already has these writes.
+   */
   commit(): void {
     if (this.#batch.count === 0) return;
     this.#engine.writeUnlogged(this.#batch);
@@ -81,15 +94,18 @@ export class ApplyBuffer {
   }
 
   /**
-   * To be called before the memtable is sealed. The sealed memtable records each group's applied index, and a restart replays only later
-   * entries. So it must also contain the resident pages, or a crash would lose their edits.
+   * To be called before the memtable is sealed. The sealed memtable records each group's applied index, and a
+   * restart replays only later entries. So it must also contain the resident pages, or a crash would lose
+   * their edits.
    */
   beforeSeal(): void {
     this.writeBack();
     this.absorbedBytes = 0;
   }
 
-  /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */
+  /**
+   * Commits the batch and returns the engine, so that a read sees all writes except those of resident pages.
+   */
   reader(): Pick<
     Engine,
     | "estimate"

@@ -1,6 +1,6 @@
 /**
- * The layout of keys in a node's engine. The first byte is the kind of key. Numbers are big-endian, so a shard's keys
- * are contiguous and in order.
+ * The layout of keys in a node's engine. The first byte is the kind of key. Numbers are big-endian, so a
+ * shard's keys are contiguous and in order.
  *
  * | key | value |
  * |---|---|
@@ -10,8 +10,8 @@
  * | 01 shard(2) bank(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  * | 01 shard(2) bank(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
  *
- * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's
- * prefix is a prefix of another one, and the common ones cost one byte.
+ * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no
+ * keyspace's prefix is a prefix of another one, and the common ones cost one byte.
  */
 
 import { type GroupId, type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
@@ -43,8 +43,8 @@ export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 export type Bank = 0 | 1;
 
 /**
- * The largest key, value and batch that the engine must accept: a key with its prefix, a group's meta, and everything
- * that the groups apply in one turn.
+ * The largest key, value and batch that the engine must accept: a key with its prefix, a group's meta, and
+ * everything that the groups apply in one turn.
  */
 export const ENGINE_LIMITS = {
   keyBytesMax: ENGINE_KEY_BYTES_MAX,
@@ -115,8 +115,8 @@ export function pageNumberOf(engineKey: Uint8Array): number {
 const VIEWS_KEY_BYTES_MAX = 128;
 
 /**
- * Builds engine keys in one buffer that all shards of a node share. So a request allocates no key, and an idle shard
- * takes no memory.
+ * Builds engine keys in one buffer that all shards of a node share. So a request allocates no key, and an
+ * idle shard takes no memory.
  */
 export class EngineKeys {
   readonly #scratch = new Uint8Array(ENGINE_KEY_BYTES_MAX);
@@ -161,8 +161,8 @@ export class EngineKeys {
   }
 
   /**
-   * The engine key in the given bank of `tail`, a keyspace and a key as a snapshot holds them. Valid until the next
-   * call.
+   * The engine key in the given bank of `tail`, a keyspace and a key as a snapshot holds them. Valid until
+   * the next call.
    */
   in(shard: ShardId, bank: number, tail: Uint8Array): Uint8Array {
     this.#scratch[1] = shard >> 8;

@@ -1,9 +1,11 @@
 /**
- * The data of a `commands` entry: a header, and the commands that arrived for the group during one turn of the event
- * loop. So the cost of an entry (terms, indexes, log items, messages) is paid per entry, not per command.
+ * The data of a `commands` entry: a header, and the commands that arrived for the group during one turn of
+ * the event loop. So the cost of an entry (terms, indexes, log items, messages) is paid per entry, not per
+ * command.
  *
- * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when the entry was
- * made. Sessions and deadlines are judged by that time, and replicas may compact their logs up to the replicatedIndex.
+ * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when
+ * the entry was made. Sessions and deadlines are judged by that time, and replicas may compact their logs up
+ * to the replicatedIndex.
  */
 
 import { type ByteWriter, CborReader } from "../../../protocol/cbor.ts";
@@ -60,7 +62,10 @@ export class EntryEncoder {
     return this.#writer?.length ?? HEADER_BYTES;
   }
 
-  /** The commands of the entry, so that the leader need not decode its own entry. `undefined`: one of them had borrowed bytes. */
+  /**
+   * The commands of the entry, so that the leader need not decode its own entry. `undefined`: one of them had
+   * borrowed bytes.
+   */
   get commands(): readonly LogCommand[] | undefined {
     return this.#commands;
   }
@@ -129,8 +134,8 @@ export class EntryReader {
   #decoded: readonly LogCommand[] | undefined;
   #position = 0;
   /**
-   * The leader's time, in milliseconds since the epoch. It may be earlier than that of the entry before, if another
-   * leader's clock is behind; `AppliedState` corrects that.
+   * The leader's time, in milliseconds since the epoch. It may be earlier than that of the entry before, if
+   * another leader's clock is behind; `AppliedState` corrects that.
    */
   timeMs = 0;
   /** Every member has the log up to this index. */

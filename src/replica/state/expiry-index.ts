@@ -1,9 +1,10 @@
 /**
- * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/internals/decisions/time-to-live.md`). A hash
- * is listed under the first deadline of the key or of a field.
+ * Lists the keys of a group by their deadline, so that the leader can delete them when they expire
+ * (`docs/internals/decisions/time-to-live.md`). A hash is listed under the first deadline of the key or of a
+ * field.
  *
- * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row that it replaces. The cursors
- * are local, and only tell the leader where to search.
+ * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row
+ * that it replaces. The cursors are local, and only tell the leader where to search.
  */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
@@ -67,7 +68,9 @@ export class ExpiryIndex {
     this.#skipped.set(keyspaceShard, Math.min(deadline, this.#skipped.get(keyspaceShard) ?? deadline));
   }
 
-  /** Makes `takeDue` return a key again, such as a hash that still has expired fields, and the keys after it. */
+  /**
+   * Makes `takeDue` return a key again, such as a hash that still has expired fields, and the keys after it.
+   */
   putBack(keyspaceShard: number, deadline: number, key: Uint8Array): void {
     this.#moveBack(keyspaceShard, deadline, key);
   }
@@ -77,7 +80,10 @@ export class ExpiryIndex {
     this.#skipped = undefined;
   }
 
-  /** Searches the given positions from their start. A new leader must call it, because removals of an earlier term may be lost. */
+  /**
+   * Searches the given positions from their start. A new leader must call it, because removals of an earlier
+   * term may be lost.
+   */
   rewind(keyspaceShards: Iterable<number>): void {
     this.#cursors.clear();
     this.#skipped = undefined;
@@ -93,7 +99,10 @@ export class ExpiryIndex {
       if (matches(keyspaceShard)) this.#skipped!.delete(keyspaceShard);
   }
 
-  /** Some of the keys that have expired at `nowMs`. Each is returned once. The keys of a shard that `isHeld` wait for a later call. */
+  /**
+   * Some of the keys that have expired at `nowMs`. Each is returned once. The keys of a shard that `isHeld`
+   * wait for a later call.
+   */
   takeDue(nowMs: number, isHeld: (shard: ShardId) => boolean): readonly DueKeys[] {
     const due: DueKeys[] = [];
     const budget = { bytes: DUE_BYTES_MAX };

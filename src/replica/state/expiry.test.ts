@@ -1,8 +1,8 @@
 /**
- * Compares expiring keys with a model, which is a map. Several shards with very different log times share an engine,
- * and one of them is added later. Flushes and compactions drop expired keys, and after a crash the entries that were
- * not in tables are applied again. Every reply must be the model's, also the second time. `RUNS` and `SEED` work as
- * in the other random tests.
+ * Compares expiring keys with a model, which is a map. Several shards with very different log times share an
+ * engine, and one of them is added later. Flushes and compactions drop expired keys, and after a crash the
+ * entries that were not in tables are applied again. Every reply must be the model's, also the second time.
+ * `RUNS` and `SEED` work as in the other random tests.
  */
 import { expect, test } from "bun:test";
 import { groupOfShard, logIndex, type ShardId, shardId } from "../../../protocol/ids.ts";

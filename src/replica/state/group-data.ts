@@ -36,18 +36,22 @@ export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
 /**
- * An edit of a resident page counts as this many bytes toward the next seal, besides its own. They stand for the time that its replay after
- * a crash would take.
+ * An edit of a resident page counts as this many bytes toward the next seal, besides its own. They stand for
+ * the time that its replay after a crash would take.
  */
 const ABSORBED_BYTES = 128;
 
-/** The keys of a group after its applied log entries: in the node's engine, and in its resident pages (`resident-pages.ts`). */
+/**
+ * The keys of a group after its applied log entries: in the node's engine, and in its resident pages
+ * (`resident-pages.ts`).
+ */
 export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The positions (`positions.ts`) whose keys may have dependents: pages of collections, or rows of the expiry index. A write must remove
-   * the dependents of the value that it replaces. In other positions it need not even read that value.
+   * The positions (`positions.ts`) whose keys may have dependents: pages of collections, or rows of the
+   * expiry index. A write must remove the dependents of the value that it replaces. In other positions it
+   * need not even read that value.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;
@@ -67,7 +71,10 @@ export class GroupData {
   rewrittenBytes = 0;
   /** Shared by the groups of a node. */
   reads: RecentReads | undefined;
-  /** While it is set, a lookup of a key or a page does not wait for the disk. It throws the error that `missed` returns. */
+  /**
+   * While it is set, a lookup of a key or a page does not wait for the disk. It throws the error that
+   * `missed` returns.
+   */
   onMiss: { missed(): Error } | undefined;
 
   /** `replicaId` must differ from that of every other replica of these shards, past or present. */
@@ -98,7 +105,10 @@ export class GroupData {
     return this.#buffer.keptPages;
   }
 
-  /** Whether an import has marked the group, and whether only it may write. It marks all shards alike, so the first one decides. */
+  /**
+   * Whether an import has marked the group, and whether only it may write. It marks all shards alike, so the
+   * first one decides.
+   */
   get importKind(): ImportKind {
     this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
     return this.#importKind;
@@ -158,8 +168,8 @@ export class GroupData {
   }
 
   /**
-   * Writes the resident pages to the engine. Must precede any access to the pages in the engine, such as a snapshot or an iteration. Only
-   * `getPage` and `findPage` look at the resident pages themselves.
+   * Writes the resident pages to the engine. Must precede any access to the pages in the engine, such as a
+   * snapshot or an iteration. Only `getPage` and `findPage` look at the resident pages themselves.
    */
   writeBack(): void {
     this.#buffer.writeBack();
@@ -367,7 +377,10 @@ export class GroupData {
     }
   }
 
-  /** Writes each edited value to the engine, once for all of its edits. Also evicts resident pages if there are too many. */
+  /**
+   * Writes each edited value to the engine, once for all of its edits. Also evicts resident pages if there
+   * are too many.
+   */
   flushEdits(): void {
     this.#buffer.residentPages.trim();
     if (this.#edited.size === 0) return;
@@ -382,8 +395,8 @@ export class GroupData {
   }
 
   /**
-   * Deletes every key of the keyspaces from `first` to `last`. Watched keys are not marked as changed: as with expiry, a watch token
-   * records that its key existed, and fails once the key is missing.
+   * Deletes every key of the keyspaces from `first` to `last`. Watched keys are not marked as changed: as
+   * with expiry, a watch token records that its key existed, and fails once the key is missing.
    */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
@@ -512,7 +525,10 @@ export class GroupData {
     if (deadline > this.latestDeadlineMs) this.latestDeadlineMs = deadline;
   }
 
-  /** Moves the key's row in the expiry index from the deadline `indexed` to the earliest deadline of the key and its fields. */
+  /**
+   * Moves the key's row in the expiry index from the deadline `indexed` to the earliest deadline of the key
+   * and its fields.
+   */
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
     const deadline = firstDeadlineOfKey(keyDeadline, fields);

@@ -2,12 +2,18 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
-/** The sessions of a group may weigh as much as those of this many shards, so that they fit into the head of a snapshot. */
+/**
+ * The sessions of a group may weigh as much as those of this many shards, so that they fit into the head of a
+ * snapshot.
+ */
 const SHARD_LIMITS_PER_GROUP = 3;
 /** An eviction visits all sessions, so it frees this part of the limit at once. */
 const EVICTED_PART = 1 / 8;
 
-/** The session tables of a group's shards. Each shard has its own table, so that a split can hand it over whole. */
+/**
+ * The session tables of a group's shards. Each shard has its own table, so that a split can hand it over
+ * whole.
+ */
 export class GroupSessions {
   readonly #first: ShardId;
   readonly #limits: SessionLimits;
@@ -65,7 +71,9 @@ export class GroupSessions {
     this.#weight = this.#tables.reduce((sum, table) => sum + table.weight, 0);
   }
 
-  /** Evicts the least recently used sessions if the group exceeds its limit. A single table enforces its own. */
+  /**
+   * Evicts the least recently used sessions if the group exceeds its limit. A single table enforces its own.
+   */
   #grow(weight: number): void {
     this.#weight += weight;
     const limit = SHARD_LIMITS_PER_GROUP * this.#limits.responsesMax;

@@ -1,9 +1,10 @@
 /**
- * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position (`docs/internals/decisions/following-redis.md`).
- * While a shard has a mark, its leader does not delete expired keys.
+ * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position
+ * (`docs/internals/decisions/following-redis.md`). While a shard has a mark, its leader does not delete
+ * expired keys.
  *
- * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots and splits carry it, no client
- * can name it, and a restore leaves it out.
+ * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots
+ * and splits carry it, no client can name it, and a restore leaves it out.
  */
 import { type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";

@@ -29,11 +29,11 @@ const NO_KEY = new Uint8Array(0);
 const ZERO = Uint8Array.of(0);
 
 /**
- * Counts the keys of one keyspace in one shard. A scan counts them once, in steps. From then on, and meanwhile for the keys that the scan has
- * passed, `change` follows the writes.
+ * Counts the keys of one keyspace in one shard. A scan counts them once, in steps. From then on, and
+ * meanwhile for the keys that the scan has passed, `change` follows the writes.
  *
- * An expired key stays stored until the leader has logged its deletion. To leave such keys out, a second scan follows the clock through the
- * expiry index, and notes when the keys that it passes end.
+ * An expired key stays stored until the leader has logged its deletion. To leave such keys out, a second scan
+ * follows the clock through the expiry index, and notes when the keys that it passes end.
  */
 export class KeyCounter {
   /** The stored keys, including expired ones. */
@@ -90,7 +90,10 @@ export class KeyCounter {
     if ((deadline - next.deadline || compareBytes(key, next.key)) < 0) this.#noteEnd(endOf(entry), sign);
   }
 
-  /** Continues both scans at the log time `logMs`. After `done`, `expiredAt` is exact for times up to `untilMs`. */
+  /**
+   * Continues both scans at the log time `logMs`. After `done`, `expiredAt` is exact for times up to
+   * `untilMs`.
+   */
   advance(logMs: number, untilMs: number, budget: CountBudget): CountState {
     const isCounted = this.count(budget);
     if (this.#unlogged.keys > 0 && !hasExpired(this.#unlogged.untilMs, logMs)) return "needsScan";

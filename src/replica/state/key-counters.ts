@@ -6,15 +6,18 @@ import { type EngineKeys, partsOf, shardOfEngineKey } from "./engine-keys.ts";
 import { type CounterDump, KeyCounter } from "./key-counter.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 
-/** A counter makes each write look up the value that it replaces. So it is dropped after this much log time without a use. */
+/**
+ * A counter makes each write look up the value that it replaces. So it is dropped after this much log time
+ * without a use.
+ */
 export const UNUSED_MS_MAX = 10 * 60_000;
 
 /** For each position, its counter. */
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
 /**
- * The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). Those of keyspaces with a size limit are kept for
- * good, and are part of the group's stored state. The others are temporary.
+ * The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). Those of keyspaces
+ * with a size limit are kept for good, and are part of the group's stored state. The others are temporary.
  */
 export class KeyCounters {
   /** Changes whenever a counter is removed or replaced. */
@@ -23,7 +26,10 @@ export class KeyCounters {
   readonly #buffer: ApplyBuffer;
   /** By position. */
   readonly #counters = new Map<number, KeyCounter>();
-  /** For the temporary ones: the log time of the first entry after their last use. The log time of an idle group is too old to date the use itself. */
+  /**
+   * For the temporary ones: the log time of the first entry after their last use. The log time of an idle
+   * group is too old to date the use itself.
+   */
   readonly #usedAtMs = new Map<number, number | undefined>();
 
   constructor(keys: EngineKeys, buffer: ApplyBuffer) {

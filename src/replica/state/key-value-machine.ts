@@ -1,18 +1,21 @@
 /**
  * The state machine of a group: what the committed entries of its Raft log do to keys and values.
  *
- * An entry holds a list of records (`entry-codec.ts`) and its log time. The leader has executed the commands already
- * (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the client's session. The machine stores
- * both and decides nothing. Entries from below feature level 3 hold commands, which `../legacy` turns into the same mutations.
+ * An entry holds a list of records (`entry-codec.ts`) and its log time. The leader has executed the commands
+ * already (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the
+ * client's session. The machine stores both and decides nothing. Entries from below feature level 3 hold
+ * commands, which `../legacy` turns into the same mutations.
  *
- * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the root. The machine edits the leaf
- * in memory (`resident-pages.ts`), and writes the root, which is the key's value, to the engine at the end of the entry.
+ * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the
+ * root. The machine edits the leaf in memory (`resident-pages.ts`), and writes the root, which is the key's
+ * value, to the engine at the end of the entry.
  *
- * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline, the known
- * keyspaces and the locks (`../locks`) live in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
+ * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the
+ * revision, the latest deadline, the known keyspaces and the locks (`../locks`) live in memory. `dump` writes
+ * them beside the data and into snapshots, and `restore` reads them back.
  *
- * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not decide when a key has
- * expired: the leader logs its deletion.
+ * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not
+ * decide when a key has expired: the leader logs its deletion.
  */
 
 import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
@@ -66,8 +69,9 @@ export class KeyValueMachine implements StateMachine {
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
   /**
-   * Whether the group has applied its part of a transaction across groups that version 0.3.0 would have refused (`isStrict` of the log
-   * command `commit`). The backup program of that version is refused from then on; see `OLD_BACKUP_PROGRAM`.
+   * Whether the group has applied its part of a transaction across groups that version 0.3.0 would have
+   * refused (`isStrict` of the log command `commit`). The backup program of that version is refused from then
+   * on; see `OLD_BACKUP_PROGRAM`.
    */
   hadStrictBatch = false;
   /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
@@ -98,8 +102,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Whether a client has used several shards of the group atomically. The cluster does not split a pinned group by itself, because such
-   * requests would become slower.
+   * Whether a client has used several shards of the group atomically. The cluster does not split a pinned
+   * group by itself, because such requests would become slower.
    */
   get isPinned(): boolean {
     return this.#isPinned;
@@ -117,7 +121,10 @@ export class KeyValueMachine implements StateMachine {
     return this.data.rewrittenBytes;
   }
 
-  /** Applies one committed entry. `receiver` is set only on the node that proposed the entry, where clients wait for responses. */
+  /**
+   * Applies one committed entry. `receiver` is set only on the node that proposed the entry, where clients
+   * wait for responses.
+   */
   apply(commands: EntryReader, receiver: ResponseReceiver | undefined): void {
     const { timeMs } = commands;
     const { data } = this;
@@ -158,7 +165,10 @@ export class KeyValueMachine implements StateMachine {
     data.flushEdits();
   }
 
-  /** The command that tells this group about keyspaces dropped since its last such command; `undefined`: there are none. */
+  /**
+   * The command that tells this group about keyspaces dropped since its last such command; `undefined`: there
+   * are none.
+   */
   keyspaceCommand(keyspaces: KeyspaceMetadata): KeepKeyspaces | undefined {
     return keyspaces.drops > this.gate.drops ? keepCommand(keyspaces) : undefined;
   }
@@ -194,8 +204,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Throws if the dump is invalid. That includes a snapshot from before a split that this replica has applied, because another replica on
-   * this node may now own the upper shards.
+   * Throws if the dump is invalid. That includes a snapshot from before a split that this replica has
+   * applied, because another replica on this node may now own the upper shards.
    */
   checkDump(dump: unknown): void {
     const { sessions, keyspaces } = decodeDump(dump);

@@ -9,11 +9,11 @@ const DROPPED = errorResponse("NO_KEYSPACE", "the keyspace was dropped");
 type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId[]];
 
 /**
- * Refuses writes to dropped keyspaces. Another node may forward a write before it has heard of the drop, and the data
- * of that write would never be deleted.
+ * Refuses writes to dropped keyspaces. Another node may forward a write before it has heard of the drop, and
+ * the data of that write would never be deleted.
  *
- * The shard's log tells it which keyspaces with numbers below `next` exist. It accepts writes to later ones: the node
- * that let the write in has more recent cluster metadata.
+ * The shard's log tells it which keyspaces with numbers below `next` exist. It accepts writes to later ones:
+ * the node that let the write in has more recent cluster metadata.
  */
 export class KeyspaceGate {
   #drops = 0;

@@ -1,10 +1,10 @@
 /**
- * The keyspaces, which are a part of the system group's metadata. A keyspace has an id, which prefixes its keys in every shard and is never
- * used again, and a name, which can be reused after a drop.
+ * The keyspaces, which are a part of the system group's metadata. A keyspace has an id, which prefixes its
+ * keys in every shard and is never used again, and a name, which can be reused after a drop.
  *
- * A drop takes effect when the system group commits it: requests with the id fail from then on. The shards delete the keys later. The
- * leader of each shard notices that the metadata counts more drops than its shard has applied, and proposes the list of live keyspaces to
- * its log (`keyspace-gate.ts`).
+ * A drop takes effect when the system group commits it: requests with the id fail from then on. The shards
+ * delete the keys later. The leader of each shard notices that the metadata counts more drops than its shard
+ * has applied, and proposes the list of live keyspaces to its log (`keyspace-gate.ts`).
  */
 
 import { quorumSettingsSchema, type SizeLimit, sizeLimitSchema } from "../../../protocol/client/keyspaces.ts";
@@ -25,7 +25,10 @@ import {
 } from "../../../protocol/schema.ts";
 
 export interface KeyspaceFact extends Keyspace {
-  /** The random token of the request that created it. The same request, sent again, creates no second keyspace. */
+  /**
+   * The random token of the request that created it. The same request, sent again, creates no second
+   * keyspace.
+   */
   readonly token: number;
 }
 

@@ -1,4 +1,6 @@
-/** The state of a `KeyValueMachine` outside of the engine's keys, as a group's meta and its snapshots hold it. */
+/**
+ * The state of a `KeyValueMachine` outside of the engine's keys, as a group's meta and its snapshots hold it.
+ */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { boolean, list, record, whole } from "../../../protocol/schema.ts";
@@ -33,7 +35,10 @@ const additionsSchema = record({
   }),
 });
 
-/** Versions below feature level 3 expect three items, those below level 4 no locks, and those below level 5 no counters. */
+/**
+ * Versions below feature level 3 expect three items, those below level 4 no locks, and those below level 5 no
+ * counters.
+ */
 export function encodeDump({
   sessions,
   latestDeadlineMs,

@@ -21,11 +21,13 @@ class Frame implements BufferSource {
 }
 
 /**
- * The pages of all groups on a node that were edited since the engine last got them (`docs/internals/decisions/page-caches.md`). Apply edits them
- * in place, so a page that is edited a thousand times enters the memtable once.
+ * The pages of all groups on a node that were edited since the engine last got them
+ * (`docs/internals/decisions/page-caches.md`). Apply edits them in place, so a page that is edited a thousand
+ * times enters the memtable once.
  *
- * The engine's version of such a page is out of date. Reads of single pages look here first. Everything else must call `writeBack` before it
- * uses pages in the engine: a seal, a snapshot, an iterator, a range deletion. A crash loses nothing, because the Raft log is the WAL.
+ * The engine's version of such a page is out of date. Reads of single pages look here first. Everything else
+ * must call `writeBack` before it uses pages in the engine: a seal, a snapshot, an iterator, a range
+ * deletion. A crash loses nothing, because the Raft log is the WAL.
  */
 export class ResidentPages {
   readonly #write: (engineKey: Uint8Array, value: Uint8Array) => void;
@@ -86,8 +88,9 @@ export class ResidentPages {
   }
 
   /**
-   * Writes back the oldest pages beyond the limit, but gives those that were used again a second chance. Call it only between log entries.
-   * The limits of a transaction count each page once, so an entry must write it at most once.
+   * Writes back the oldest pages beyond the limit, but gives those that were used again a second chance. Call
+   * it only between log entries. The limits of a transaction count each page once, so an entry must write it
+   * at most once.
    */
   trim(): void {
     if (this.count <= this.#pagesMax) return;
@@ -125,7 +128,10 @@ export class ResidentPages {
   }
 }
 
-/** A 32-bit integer, which is the fastest key of a map. The pages of one collection never collide, and those of two rarely. */
+/**
+ * A 32-bit integer, which is the fastest key of a map. The pages of one collection never collide, and those
+ * of two rarely.
+ */
 export function hashOfPage(keyspaceShard: number, id: number, page: number): number {
   return (Math.imul(Math.imul(keyspaceShard, 0x85eb_ca6b) ^ id, 0x9e37_79b1) + page) | 0;
 }

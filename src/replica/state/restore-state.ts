@@ -20,7 +20,10 @@ export interface ClusterRestore {
 /** A restore that has closed a group to clients. */
 export interface GroupRestore {
   readonly epoch: number;
-  /** The revision before the first mutation. Each mutation takes one revision, so the group's revision tells how many it has. */
+  /**
+   * The revision before the first mutation. Each mutation takes one revision, so the group's revision tells
+   * how many it has.
+   */
   readonly baseRevision: number;
 }
 

@@ -1,9 +1,10 @@
 /**
  * Client sessions: a write that is retried takes effect once (Raft thesis §6.3).
  *
- * Every write of a session has a sequence number, and the shard remembers the responses that the client has not acknowledged. A write that
- * arrives again, after a lost response or through another leader, gets the remembered response. The table is replicated state: all replicas
- * change it at the same log position, and sessions expire by log time.
+ * Every write of a session has a sequence number, and the shard remembers the responses that the client has
+ * not acknowledged. A write that arrives again, after a lost response or through another leader, gets the
+ * remembered response. The table is replicated state: all replicas change it at the same log position, and
+ * sessions expire by log time.
  */
 
 import { errorResponse } from "../../../protocol/errors.ts";
@@ -26,8 +27,8 @@ export interface SessionLimits {
   /** The maximum number of sessions of a shard. Opening one more evicts the least recently used one. */
   readonly sessionsMax: number;
   /**
-   * The maximum weight of a shard's unacknowledged responses (`weightOf`). Beyond it, the least recently used session is evicted. The
-   * table is in memory, and is written with every SSTable and every snapshot.
+   * The maximum weight of a shard's unacknowledged responses (`weightOf`). Beyond it, the least recently used
+   * session is evicted. The table is in memory, and is written with every SSTable and every snapshot.
    */
   readonly responsesMax: number;
 }
@@ -95,14 +96,18 @@ export class SessionTable {
       if (session.lastUsedMs + this.#limits.idleMs < timeMs) this.#evict(session);
     }
     while (this.#sessions.size >= this.#limits.sessionsMax) this.#evict(this.#leastRecentlyUsed(undefined));
-    // The id includes the time, so that a new cluster on the same addresses does not accept the sessions of its predecessor.
+    // The id includes the time, so that a new cluster on the same addresses does not accept the sessions of
+    // its predecessor.
     const id = Math.max(this.#next, Math.floor(timeMs));
     this.#next = id + 1;
     this.#sessions.set(id, { id, lastUsedMs: timeMs, acknowledgedBelow: 1, responses: new Map() });
     return id;
   }
 
-  /** The response to a write that must not be executed: the remembered one, or `SESSION_EXPIRED`. `undefined`: the write is new. */
+  /**
+   * The response to a write that must not be executed: the remembered one, or `SESSION_EXPIRED`. `undefined`:
+   * the write is new.
+   */
   lookup({ session: id, sequence }: SessionStamp): WriteResponse | undefined {
     if (id === 0) return undefined;
     const session = this.#sessions.get(id);
@@ -115,7 +120,10 @@ export class SessionTable {
     );
   }
 
-  /** Remembers a copy of the response to a new write. Does nothing if the session was evicted after the leader executed the write. */
+  /**
+   * Remembers a copy of the response to a new write. Does nothing if the session was evicted after the leader
+   * executed the write.
+   */
   remember(
     stamp: SessionStamp,
     timeMs: number,
@@ -168,7 +176,10 @@ export class SessionTable {
     return { kind: "stored", bytes: value.length };
   }
 
-  /** Drops the responses below `below`. The cost depends on the responses that exist, not on the number that a client sends. */
+  /**
+   * Drops the responses below `below`. The cost depends on the responses that exist, not on the number that a
+   * client sends.
+   */
   #acknowledge(session: Session, below: number): void {
     const from = session.acknowledgedBelow;
     if (below <= from) return;

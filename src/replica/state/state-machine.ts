@@ -2,14 +2,17 @@ import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { LockTable } from "../locks/lock-table.ts";
 import type { EntryReader } from "./entry-codec.ts";
 
-/** Receives, in order, the responses that only apply can compute: the id of a new session, and the results of legacy commands. */
+/**
+ * Receives, in order, the responses that only apply can compute: the id of a new session, and the results of
+ * legacy commands.
+ */
 export interface ResponseReceiver {
   resolve(response: ClientResponse): void;
 }
 
 /**
- * The state machine of a group: what its log entries do. It is deterministic, so every replica has the same state at
- * the same index. It uses no clock, no randomness and no hash order.
+ * The state machine of a group: what its log entries do. It is deterministic, so every replica has the same
+ * state at the same index. It uses no clock, no randomness and no hash order.
  */
 export interface StateMachine {
   /** The latest deadline of any key, in log time. Once the log time has passed it, no key can expire. */

@@ -2,7 +2,10 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
 
-/** The long replies of a shard's sessions. They are stored in the shard's key range, so snapshots include them. */
+/**
+ * The long replies of a shard's sessions. They are stored in the shard's key range, so snapshots include
+ * them.
+ */
 export class StoredReplies {
   readonly #shard: ShardId;
   readonly #keys: EngineKeys;

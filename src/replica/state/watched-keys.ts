@@ -4,8 +4,9 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 const KEYS_MAX = 16_384;
 
 /**
- * Tracks which keys have changed since a client watched them, for Redis' WATCH. Revisions cannot do that, because a key that was created and
- * deleted again has none. The state is in memory and is not replicated: on another node, or once its key is evicted, a token reports a change.
+ * Tracks which keys have changed since a client watched them, for Redis' WATCH. Revisions cannot do that,
+ * because a key that was created and deleted again has none. The state is in memory and is not replicated: on
+ * another node, or once its key is evicted, a token reports a change.
  */
 export class WatchedKeys {
   /** No key of the shard was deleted after this revision. */
@@ -13,7 +14,9 @@ export class WatchedKeys {
   /** Distinguishes the tokens of this replica from those of others. */
   readonly #id: string;
   #counter = 0;
-  /** By engine key: the value of the counter at the last change. The least recently watched key comes first. */
+  /**
+   * By engine key: the value of the counter at the last change. The least recently watched key comes first.
+   */
   readonly #changedAt = new Map<string, number>();
 
   constructor(id: string) {

@@ -26,7 +26,8 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    // The last mutation replaces the row of the expiry index instead, unless a `clear` in between deletes that row.
+    // The last mutation replaces the row of the expiry index instead, unless a `clear` in between deletes
+    // that row.
     if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }

@@ -1,12 +1,12 @@
 import type { Clock } from "../../env/env.ts";
 
 /**
- * The time of a leader's next entry: the wall clock's, in milliseconds since the epoch, but never earlier than an
- * entry before it.
+ * The time of a leader's next entry: the wall clock's, in milliseconds since the epoch, but never earlier
+ * than an entry before it.
  *
- * The log may be ahead of the wall clock, if that was set back or another leader's clock was fast. Then log time goes on
- * at half the speed of the monotonic clock until the wall clock has caught up. `src/data/deadlines.ts`
- * converts deadlines meanwhile, so that clients notice nothing.
+ * The log may be ahead of the wall clock, if that was set back or another leader's clock was fast. Then log
+ * time goes on at half the speed of the monotonic clock until the wall clock has caught up.
+ * `src/data/deadlines.ts` converts deadlines meanwhile, so that clients notice nothing.
  */
 export class EntryClock {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;
@@ -20,7 +20,10 @@ export class EntryClock {
     this.#clock = clock;
   }
 
-  /** `latestMs`: the latest time of any entry that this node knows. Returns the next time, which is not earlier. */
+  /**
+   * `latestMs`: the latest time of any entry that this node knows. Returns the next time, which is not
+   * earlier.
+   */
   after(latestMs: number): number {
     const wallMs = Math.floor(this.#clock.wallMs());
     this.wallMs = wallMs;

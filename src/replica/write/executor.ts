@@ -1,18 +1,21 @@
 /**
  * Executes the writes of a group on its leader, and adds their effects to the next log entry.
  *
- * Each write is a transaction over the overlay of pending writes. The executor makes every decision: whether the write is a retry, whether
- * its keyspace exists, what it changes and what it returns. Replicas only apply the result, so a command may use time and randomness.
+ * Each write is a transaction over the overlay of pending writes. The executor makes every decision: whether
+ * the write is a retry, whether its keyspace exists, what it changes and what it returns. Replicas only apply
+ * the result, so a command may use time and randomness.
  *
  * For example, two clients send `INCR n` in one turn, and the applied value of `n` is 4:
  *
- * 1. The first transaction finds no pending write of `n`, and reads 4 from the engine. It adds the mutation `put n 5` to the overlay.
+ * 1. The first transaction finds no pending write of `n`, and reads 4 from the engine. It adds the mutation
+ *    `put n 5` to the overlay.
  * 2. The second one reads 5 from the overlay, and adds `put n 6`.
- * 3. Each becomes a record of the entry, with a revision of its own. The replies wait in `proposals.ts` until the entry is applied.
+ * 3. Each becomes a record of the entry, with a revision of its own. The replies wait in `proposals.ts` until
+ *    the entry is applied.
  *
- * The overlay (`overlay.ts`) and the decoded collections that the leader keeps (`kept-collections.ts`) are valid only if they hold all
- * unapplied writes of the log. `write-queue.ts` guarantees that: it resets the executor with each term, and first waits until the
- * entries of earlier leaders are applied.
+ * The overlay (`overlay.ts`) and the decoded collections that the leader keeps (`kept-collections.ts`) are
+ * valid only if they hold all unapplied writes of the log. `write-queue.ts` guarantees that: it resets the
+ * executor with each term, and first waits until the entries of earlier leaders are applied.
  */
 
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
@@ -83,10 +86,11 @@ export interface EntryBuilder {
   /** Starts an entry at the log time `nowMs`. `false`: pending entries must be applied first. */
   beginEntry(nowMs: number, wallMs: number): boolean;
   /**
-   * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may depend on pending writes, so it
-   * must not be sent before the entry is committed. `undefined`: the state machine will compute the response. `LOCKED`:
-   * the write has left no trace, and must be executed again after locks were released. `ON_DISK`, only with `mayMiss`: the same,
-   * after the fetches of `DiskReads.takeWait`. The call may start fetches for the rest of a pipeline even if it succeeds.
+   * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may
+   * depend on pending writes, so it must not be sent before the entry is committed. `undefined`: the state
+   * machine will compute the response. `LOCKED`: the write has left no trace, and must be executed again
+   * after locks were released. `ON_DISK`, only with `mayMiss`: the same, after the fetches of
+   * `DiskReads.takeWait`. The call may start fetches for the rest of a pipeline even if it succeeds.
    */
   execute(
     home: ShardId,
@@ -95,7 +99,10 @@ export interface EntryBuilder {
     encoder: EntryEncoder,
     mayMiss?: boolean,
   ): WriteResponse | undefined;
-  /** The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met obstacles. */
+  /**
+   * The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met
+   * obstacles.
+   */
   endEntry(index: LogIndex | undefined): void;
 }
 
@@ -119,7 +126,10 @@ export class Executor implements EntryBuilder {
   readonly #entries: PendingEntry[] = [];
   #participant: Participant | undefined;
   #pendingBytes = 0;
-  /** The mutations of the last logged write, until `#announce` has reported them to the blocked clients, such as those in BLPOP. */
+  /**
+   * The mutations of the last logged write, until `#announce` has reported them to the blocked clients, such
+   * as those in BLPOP.
+   */
   #unannounced: readonly Mutation[] | undefined;
   /** The revision of the last executed write. */
   #revision = FIRST_REVISION;
@@ -234,14 +244,17 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * Discards the leader's copy of the lock table. To be called after proposing an entry that may change the locks without this executor,
-   * such as a split.
+   * Discards the leader's copy of the lock table. To be called after proposing an entry that may change the
+   * locks without this executor, such as a split.
    */
   forgetLocks(): void {
     this.#participant = undefined;
   }
 
-  /** The earliest time at which `takeDueKeys` may find a key. The deletion of any key with an earlier deadline is already pending. */
+  /**
+   * The earliest time at which `takeDueKeys` may find a key. The deletion of any key with an earlier deadline
+   * is already pending.
+   */
   get nextDeadline(): number {
     const { activeRestore, data } = this.#deps.machine;
     return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
@@ -287,7 +300,10 @@ export class Executor implements EntryBuilder {
     }
   }
 
-  /** Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes that it frees; `undefined`: all are in use. */
+  /**
+   * Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes
+   * that it frees; `undefined`: all are in use.
+   */
   evict({ limited, victims }: Choice, encoder: EntryEncoder): number | undefined {
     const { data } = this.#deps.machine;
     const { keyspace } = limited.part;
@@ -342,7 +358,8 @@ export class Executor implements EntryBuilder {
   #execute(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;
-    // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to different groups.
+    // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to
+    // different groups.
     const remembered = this.#remembered(stamp);
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
@@ -355,14 +372,15 @@ export class Executor implements EntryBuilder {
   #executeRestore(request: RestoreData, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
     if (known !== undefined) return known;
-    // A restore needs an empty cluster. While keys are locked, a committed transaction across groups may still write them.
+    // A restore needs an empty cluster. While keys are locked, a committed transaction across groups may
+    // still write them.
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
     // A restore writes to the overlay directly, so the kept collections would become outdated.
     this.#transaction.forgetCollections();
     const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
     this.#log(stamp, step.response, encoder, step.revision);
-    // During a restore, collections may lack pages. Announce a flush, which wakes the blocked clients now, so that the group refuses their
-    // repeated commands.
+    // During a restore, collections may lack pages. Announce a flush, which wakes the blocked clients now, so
+    // that the group refuses their repeated commands.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(step.editedBytes);
@@ -375,7 +393,8 @@ export class Executor implements EntryBuilder {
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
-    // At revision 0, the group would store its state in an older format that has no room for locks. An empty record raises the revision.
+    // At revision 0, the group would store its state in an older format that has no room for locks. An empty
+    // record raises the revision.
     if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({
@@ -386,8 +405,8 @@ export class Executor implements EntryBuilder {
       limits,
     });
     const entry = this.#openEntry(encoder);
-    // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release the locks without the
-    // transaction's mutations.
+    // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release
+    // the locks without the transaction's mutations.
     if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
     try {
       return this.#participant.lock(request, entry);
@@ -427,7 +446,10 @@ export class Executor implements EntryBuilder {
     this.#pendingBytes += bytes;
   }
 
-  /** The response to an earlier attempt of the same write, whether its entry is pending or applied (thesis §6.3). */
+  /**
+   * The response to an earlier attempt of the same write, whether its entry is pending or applied (thesis
+   * §6.3).
+   */
   #remembered(stamp: SessionStamp): WriteResponse | undefined {
     if (stamp.session === 0) return undefined;
     const { home } = this.#transaction.scope;
@@ -435,8 +457,9 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * Adds the transaction's effects to the entry. A request with a session is logged even if it changed nothing, so that the session stores
-   * its response. Otherwise a retry would run again, see later writes, and might get another result.
+   * Adds the transaction's effects to the entry. A request with a session is logged even if it changed
+   * nothing, so that the session stores its response. Otherwise a retry would run again, see later writes,
+   * and might get another result.
    */
   #log(stamp: SessionStamp, response: WriteResponse, encoder: EntryEncoder, restoredRevision?: number): void {
     const transaction = this.#transaction;
@@ -467,8 +490,8 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * Tells the blocked clients about the last write. This is separate from `#log`, because an exception here must not roll back a write that
-   * is already in the entry.
+   * Tells the blocked clients about the last write. This is separate from `#log`, because an exception here
+   * must not roll back a write that is already in the entry.
    */
   #announce(): void {
     const mutations = this.#unannounced;
@@ -500,7 +523,8 @@ export class Executor implements EntryBuilder {
     if (transaction.onRefusal !== undefined && mayAddData(request)) transaction.expectRoom();
     transaction.scope.allowMisses(true);
     try {
-      // Transactions and batches can read many large values, so their work is limited. The other writes of the binary protocol use one key.
+      // Transactions and batches can read many large values, so their work is limited. The other writes of
+      // the binary protocol use one key.
       if (request.kind !== "transaction" && request.kind !== "batch")
         return executeWrite(transaction, request);
       return this.#deps.budget.work.measure(() => executeWrite(transaction, request));

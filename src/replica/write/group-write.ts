@@ -11,7 +11,10 @@ import { type DataWrite, mayAddData } from "../../data/requests.ts";
 /** What the write queue of a group takes. */
 export type GroupWrite = WriteRequest | CrossGroupWrite;
 
-/** The steps of a transaction across groups. They have no session, and the queue never refuses them, because other writes wait for them. */
+/**
+ * The steps of a transaction across groups. They have no session, and the queue never refuses them, because
+ * other writes wait for them.
+ */
 export type CrossGroupWrite = LockKeys | FinishBatch | CoordinatorWrite;
 
 /** What the coordinator adds to the log of its own group. All of it goes into one entry. */
@@ -39,8 +42,9 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
 }
 
 /**
- * Whether a write passes the others during a pause (`WritePacer`). Other requests wait for a session and for the end of a transaction across
- * groups. The client of a blocking command may leave during the pause, and would lose its element.
+ * Whether a write passes the others during a pause (`WritePacer`). Other requests wait for a session and for
+ * the end of a transaction across groups. The client of a blocking command may leave during the pause, and
+ * would lose its element.
  */
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;

@@ -9,15 +9,19 @@ import type { Overlay } from "./overlay.ts";
 const KEY_BYTES_MAX = 512;
 
 /**
- * The collections that a group's leader keeps decoded between commands (`docs/internals/decisions/page-caches.md`).
+ * The collections that a group's leader keeps decoded between commands
+ * (`docs/internals/decisions/page-caches.md`).
  *
- * They hold the state after the pending writes, so only writes may see them. They are never the only copy: each change is a mutation in the
- * overlay too. So the leader can forget any collection at any time, and does whenever something else than its `save` changes the key.
+ * They hold the state after the pending writes, so only writes may see them. They are never the only copy:
+ * each change is a mutation in the overlay too. So the leader can forget any collection at any time, and does
+ * whenever something else than its `save` changes the key.
  */
 export class KeptCollections {
   readonly #pages: KeptPages;
   readonly #names: Pick<Overlay, "nameOf">;
-  /** By `keyspaceShardOf`, and by key. Created on demand, because most of a thousand groups may never need it. */
+  /**
+   * By `keyspaceShardOf`, and by key. Created on demand, because most of a thousand groups may never need it.
+   */
   #collections: Map<number, Map<string, DecodedCollection>> | undefined;
 
   constructor(pages: KeptPages, names: Pick<Overlay, "nameOf">) {

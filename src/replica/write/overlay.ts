@@ -22,7 +22,9 @@ interface PendingKeyspace {
   readonly entries: Map<string, PendingEntry>;
   /** The revision of a pending `clear`, which hides all applied keys. */
   clearedAt: number | undefined;
-  /** The keys of `entries` in order, once a scan has needed them. May include keys that were discarded since. */
+  /**
+   * The keys of `entries` in order, once a scan has needed them. May include keys that were discarded since.
+   */
   sortedNames?: readonly string[] | undefined;
 }
 
@@ -31,12 +33,12 @@ const ZERO = Uint8Array.of(0);
 const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
 
 /**
- * The keys of a group as they will be after the leader's pending writes: those that it has executed but not yet applied. Commands read
- * through the overlay, so writes to one key need not wait for each other's commit. That is safe because an entry commits only after all
- * earlier entries.
+ * The keys of a group as they will be after the leader's pending writes: those that it has executed but not
+ * yet applied. Commands read through the overlay, so writes to one key need not wait for each other's commit.
+ * That is safe because an entry commits only after all earlier entries.
  *
- * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads, so blind writes and kept
- * collections never pay for them, and a rollback simply discards them.
+ * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads,
+ * so blind writes and kept collections never pay for them, and a rollback simply discards them.
  */
 export class Overlay {
   readonly #data: StoredKeys;
@@ -74,7 +76,10 @@ export class Overlay {
       this.#dependentsRevision = revision;
   }
 
-  /** Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it must delete. */
+  /**
+   * Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it
+   * must delete.
+   */
   mayHaveDependents(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
     const { revision, withDependents } = this.#data;
     return this.#dependentsRevision > revision || withDependents.has(keyspaceShardOf(shard, keyspace));

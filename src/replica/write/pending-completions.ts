@@ -4,7 +4,10 @@ import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { SESSION_EXPIRED } from "../state/sessions.ts";
 
-/** The overlay of the session table: the responses to requests that the leader has executed but not yet applied. */
+/**
+ * The overlay of the session table: the responses to requests that the leader has executed but not yet
+ * applied.
+ */
 export class PendingCompletions {
   readonly #completions: Completion[] = [];
   /** By `hashOf`. A new request almost always has a higher sequence number, and needs no search. */

@@ -11,11 +11,17 @@ interface PendingCollection {
   readonly shard: ShardId;
   readonly id: number;
   readonly pages: Map<number, PendingValue>;
-  /** A `copyPages` that creates the collection. Until it is applied, the applied pages of the source stand in for the copies. */
+  /**
+   * A `copyPages` that creates the collection. Until it is applied, the applied pages of the source stand in
+   * for the copies.
+   */
   readonly copy: { readonly source: PendingCollection; readonly revision: number } | undefined;
 }
 
-/** The part of the overlay that holds pages. It ignores deletions: ids and page numbers are never reused, so nothing reads a deleted page. */
+/**
+ * The part of the overlay that holds pages. It ignores deletions: ids and page numbers are never reused, so
+ * nothing reads a deleted page.
+ */
 export class PendingPages {
   readonly #data: StoredKeys;
   readonly #buffers: BufferPool;

@@ -4,8 +4,8 @@ import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 
 /**
- * A key's value or a page after its pending writes. Edits are only collected until a command reads the value. Most are never applied here,
- * because the next command finds their result in a kept collection.
+ * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
+ * Most are never applied here, because the next command finds their result in a kept collection.
  */
 export class PendingValue {
   /** The value before `#edits`; `undefined`: the applied value. */

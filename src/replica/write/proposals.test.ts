@@ -58,7 +58,8 @@ test("unreplicated proposals of an earlier term do not block those of the next",
   const queue = new ProposalQueue();
   const lost = [proposalAt(11, 1), proposalAt(12, 1), proposalAt(13, 1)];
   for (const { proposal } of lost) queue.push(proposal);
-  // Another leader's entry took index 10. This node leads again in term 3: entry 11 begins the term, 12 is a write.
+  // Another leader's entry took index 10. This node leads again in term 3: entry 11 begins the term, 12 is a
+  // write.
   const next = proposalAt(12, 3);
   queue.push(next.proposal);
   expect(queue.applied(logIndex(10), term(2))).toBeUndefined();

@@ -10,7 +10,10 @@ export interface WaitingWrite {
   readonly sink: ReplySink;
   readonly requestId: number;
   readonly startedMs: number;
-  /** Set if the limit of the queue does not apply: for a request of the coordinator, and for a write that has waited for a lock. */
+  /**
+   * Set if the limit of the queue does not apply: for a request of the coordinator, and for a write that has
+   * waited for a lock.
+   */
   readonly isExempt?: boolean;
   /** What the client gets once the entry is applied; `undefined`: the state machine has yet to compute it. */
   response: ClientResponse | undefined;
@@ -20,7 +23,10 @@ export function countLimited(writes: readonly WaitingWrite[]): number {
   return writes.reduce((count, { isExempt }) => (isExempt ? count : count + 1), 0);
 }
 
-/** The requests of one entry that this node proposed, in the order of their execution. An entry that deletes expired keys has none. */
+/**
+ * The requests of one entry that this node proposed, in the order of their execution. An entry that deletes
+ * expired keys has none.
+ */
 export class Proposal implements ResponseReceiver {
   readonly index: LogIndex;
   readonly term: Term;
@@ -57,8 +63,8 @@ export class Proposal implements ResponseReceiver {
   }
 
   /**
-   * Sets the response of the next request that has none. The state machine calls this for responses that the leader can't compute in
-   * advance, such as the id of a new session.
+   * Sets the response of the next request that has none. The state machine calls this for responses that the
+   * leader can't compute in advance, such as the id of a new session.
    */
   resolve(response: ClientResponse): void {
     while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;
@@ -105,9 +111,10 @@ export class ProposalQueue {
   /**
    * The proposal of an entry that is being applied; `undefined`: this node did not propose it.
    *
-   * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of earlier terms
-   * were overwritten and will never be applied. They fail here. The queue may also hold newer proposals with the same
-   * indexes, if this node has become the leader again, so an index alone does not identify a proposal.
+   * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of
+   * earlier terms were overwritten and will never be applied. They fail here. The queue may also hold newer
+   * proposals with the same indexes, if this node has become the leader again, so an index alone does not
+   * identify a proposal.
    */
   applied(index: LogIndex, entryTerm: Term): Proposal | undefined {
     for (;;) {

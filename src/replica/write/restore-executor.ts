@@ -132,7 +132,10 @@ export class RestoreExecutor {
   }
 }
 
-/** A revision above all that any group has issued until this log time: no group executes a million writes per second. */
+/**
+ * A revision above all that any group has issued until this log time: no group executes a million writes per
+ * second.
+ */
 export function revisionAt(timeMs: number): number {
   return timeMs * 1000;
 }

@@ -24,8 +24,9 @@ const RANGE_BYTES = FULL_EDITED_BYTES / 16;
 const PAGE_NUMBER_END = 2 ** 48;
 
 /**
- * Adds the mutations of one request of a restore to the overlay. Replicas stop at a mutation that they cannot apply, so this refuses
- * those. Expired keys count as present, because a later mutation may extend their deadline.
+ * Adds the mutations of one request of a restore to the overlay. Replicas stop at a mutation that they cannot
+ * apply, so this refuses those. Expired keys count as present, because a later mutation may extend their
+ * deadline.
  */
 export class RestoredMutations {
   editedBytes = 0;
@@ -113,7 +114,10 @@ export class RestoredMutations {
     }
   }
 
-  /** The overlay ignores deletions of pages, so it cannot prove that a page exists. Replicas therefore get the whole page. */
+  /**
+   * The overlay ignores deletions of pages, so it cannot prove that a page exists. Replicas therefore get the
+   * whole page.
+   */
   #edited(edit: Extract<Mutation, { kind: "editPage" }>): PageMutation {
     const { shard, keyspace, id, page } = edit;
     const before = this.#overlay.findPage(shard, keyspace, id, page) ?? refuse(edit, "edits a missing page");

@@ -58,9 +58,10 @@ interface QueuedWrite extends WaitingWrite {
 }
 
 /**
- * Each entry carries the leader's time, and a group's log time is that of its last applied entry. These constants limit how far the log
- * time of an idle group may lag behind the leader's clock. If the group has keys with deadlines, a stale read may find such a key for this
- * long after its deadline. Otherwise the only cost is that the engine keeps expired keys of other groups for longer.
+ * Each entry carries the leader's time, and a group's log time is that of its last applied entry. These
+ * constants limit how far the log time of an idle group may lag behind the leader's clock. If the group has
+ * keys with deadlines, a stale read may find such a key for this long after its deadline. Otherwise the only
+ * cost is that the engine keeps expired keys of other groups for longer.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -83,11 +84,13 @@ const LEADERSHIP_LOST = errorResponse(
 );
 
 /**
- * The writes of a group that wait for a response: first in a queue, then in the log until their entry is applied.
+ * The writes of a group that wait for a response: first in a queue, then in the log until their entry is
+ * applied.
  *
- * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a write that is refused or times
- * out in the queue leaves nothing to roll back. A write that meets a lock leaves the queue, and returns to its front when locks are released.
- * A write that needs data from the disk leaves it too, and returns to the place of its arrival.
+ * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a
+ * write that is refused or times out in the queue leaves nothing to roll back. A write that meets a lock
+ * leaves the queue, and returns to its front when locks are released. A write that needs data from the disk
+ * leaves it too, and returns to the place of its arrival.
  */
 export class WriteQueue {
   readonly #deps: Dependencies;
@@ -98,7 +101,10 @@ export class WriteQueue {
   readonly #clock: EntryClock;
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
-  /** How many of the queued writes are in the entry that is being built. A write may wake a blocked client, which then adds another. */
+  /**
+   * How many of the queued writes are in the entry that is being built. A write may wake a blocked client,
+   * which then adds another.
+   */
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
   readonly #parked: ParkedWrites<QueuedWrite>;
@@ -108,8 +114,9 @@ export class WriteQueue {
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /**
-   * No write is executed before this entry is applied. Writes read through the overlay (`overlay.ts`), which holds only the effects that
-   * this leader's executor has produced, so they would miss the effects of this entry.
+   * No write is executed before this entry is applied. Writes read through the overlay (`overlay.ts`), which
+   * holds only the effects that this leader's executor has produced, so they would miss the effects of this
+   * entry.
    */
   #barrier: LogIndex = INDEX_ZERO;
   /** The last entry of this term that deletes expired keys. */
@@ -143,8 +150,8 @@ export class WriteQueue {
   }
 
   /**
-   * To be called about once a second, on followers too. If the log is ahead of the wall clock, the next leader then knows how far log time
-   * has advanced since the last entry.
+   * To be called about once a second, on followers too. If the log is ahead of the wall clock, the next
+   * leader then knows how far log time has advanced since the last entry.
    */
   followLogTime(): void {
     this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
@@ -185,7 +192,10 @@ export class WriteQueue {
     return this.#proposals.waiting + this.#queue.length + this.waitingForLocks + this.#parked.count;
   }
 
-  /** The number of queued and proposed requests that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
+  /**
+   * The number of queued and proposed requests that are not exempt from the queue's limit
+   * (`WaitingWrite.isExempt`).
+   */
   get limitedCount(): number {
     return this.#proposals.limitedCount + countLimited(this.#queue) + this.#parked.limitedCount;
   }
@@ -222,13 +232,16 @@ export class WriteQueue {
       missedRuns: 0,
       isUrgent: undefined,
     };
-    // A request for a session goes to the front. Its sender holds back writes until the session is open, and they would otherwise wait for
-    // the length of the queue twice.
+    // A request for a session goes to the front. Its sender holds back writes until the session is open, and
+    // they would otherwise wait for the length of the queue twice.
     if (request.kind === "openSession") this.#queue.splice(this.#executed, 0, write);
     else this.#queue.push(write);
   }
 
-  /** Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node does not lead or is handing over. */
+  /**
+   * Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node does not
+   * lead or is handing over.
+   */
   propose(): void {
     if (!this.#core.acceptsProposals) {
       this.refuseQueued();
@@ -256,8 +269,8 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes the deletion of some expired keys, unless the previous one is still pending. Returns `true` if it should be called again
-   * before the next tick.
+   * Proposes the deletion of some expired keys, unless the previous one is still pending. Returns `true` if
+   * it should be called again before the next tick.
    */
   proposeExpiry(): boolean {
     if (!this.#core.acceptsProposals) return false;
@@ -310,8 +323,8 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes an entry with one command, or with none if only its header matters. Bytes are a command of the system group. Returns the
-   * entry's index; `undefined`: this node does not lead or is handing over.
+   * Proposes an entry with one command, or with none if only its header matters. Bytes are a command of the
+   * system group. Returns the entry's index; `undefined`: this node does not lead or is handing over.
    */
   proposeAlone(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     if (!this.#core.acceptsProposals) return undefined;
@@ -324,7 +337,10 @@ export class WriteQueue {
     return index;
   }
 
-  /** After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them if there is none. */
+  /**
+   * After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them
+   * if there is none.
+   */
   splitOff(at: ShardId, child: WriteQueue | undefined): void {
     this.#resumeLocked(0);
     this.#unparkAll();
@@ -368,7 +384,8 @@ export class WriteQueue {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
-    // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of that key would come first.
+    // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of
+    // that key would come first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     let count = 0;
@@ -389,8 +406,9 @@ export class WriteQueue {
   }
 
   /**
-   * Discards the pending writes when this node gains or loses the leadership. A new leader's log may hold unapplied entries of earlier
-   * leaders, and ends with the `noop` of its own term. That entry becomes the barrier, so that writes see all earlier ones.
+   * Discards the pending writes when this node gains or loses the leadership. A new leader's log may hold
+   * unapplied entries of earlier leaders, and ends with the `noop` of its own term. That entry becomes the
+   * barrier, so that writes see all earlier ones.
    */
   #followTerm(): void {
     const term = this.#core.role === "leader" ? this.#core.term : undefined;
@@ -404,7 +422,10 @@ export class WriteQueue {
     this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
   }
 
-  /** `legacy` logs commands in the format of earlier versions. The queue chooses it only while `executor` has no unapplied entry. */
+  /**
+   * `legacy` logs commands in the format of earlier versions. The queue chooses it only while `executor` has
+   * no unapplied entry.
+   */
   #nextExecutor(): EntryBuilder {
     const { executor, legacy } = this.#deps;
     if (executor === undefined) broken("the system group takes no writes");
@@ -461,7 +482,10 @@ export class WriteQueue {
     this.#unpark(this.#parked.takeOlder(Number.POSITIVE_INFINITY));
   }
 
-  /** Puts the writes that wait for locks back into the queue. They get their turn before the coordinator's next lock. */
+  /**
+   * Puts the writes that wait for locks back into the queue. They get their turn before the coordinator's
+   * next lock.
+   */
   #resumeLocked(position: number): void {
     const writes = this.#locked?.resume() ?? [];
     if (writes.length === 0) return;
@@ -480,8 +504,8 @@ export class WriteQueue {
   }
 
   /**
-   * Whether the write may run in this turn. Only Redis calls are limited by the turn's time budget. Writes of the binary protocol are
-   * short, so they do not wait for the scripts of other groups.
+   * Whether the write may run in this turn. Only Redis calls are limited by the turn's time budget. Writes of
+   * the binary protocol are short, so they do not wait for the scripts of other groups.
    */
   #mayRun(write: QueuedWrite | undefined): boolean {
     const { budget, pacer } = this.#deps;

@@ -38,7 +38,10 @@ import type { StoredKeys } from "./stored-keys.ts";
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
-/** Limits the pages that one transaction edits or copies, because each replica rewrites them all without yielding to the event loop. */
+/**
+ * Limits the pages that one transaction edits or copies, because each replica rewrites them all without
+ * yielding to the event loop.
+ */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
 const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
@@ -49,12 +52,14 @@ const FIRST_DEADLINE = 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * A read-write transaction. It reads through the overlay, which adds the leader's unapplied writes to the stored data, and appends its own
- * mutations to that overlay. One object serves all transactions of a group, one after the other.
+ * A read-write transaction. It reads through the overlay, which adds the leader's unapplied writes to the
+ * stored data, and appends its own mutations to that overlay. One object serves all transactions of a group,
+ * one after the other.
  *
- * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values, which every replica rewrites.
- * For example, an APPEND of one byte to a large value logs little, but rewrites the whole value. A key that is written several times counts
- * with one value. Edited and copied pages have a limit of their own.
+ * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values,
+ * which every replica rewrites. For example, an APPEND of one byte to a large value logs little, but rewrites
+ * the whole value. A key that is written several times counts with one value. Edited and copied pages have a
+ * limit of their own.
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
@@ -83,7 +88,10 @@ export class WriteTransaction implements Transaction {
   /** The positions of the first mutation and of the savepoint in the overlay. */
   #start = 0;
   #savepoint = 0;
-  /** The logged and the edited bytes of the commands before the savepoint. The next four fields count the bytes since the savepoint. */
+  /**
+   * The logged and the edited bytes of the commands before the savepoint. The next four fields count the
+   * bytes since the savepoint.
+   */
   #savedLoggedBytes = 0;
   #savedEditedBytes = 0;
   #loggedBytes = 0;
@@ -166,8 +174,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * The revision of the log record. New collections take their ids from the revision counter, so a transaction that creates several
-   * collections advances the counter by one for each.
+   * The revision of the log record. New collections take their ids from the revision counter, so a
+   * transaction that creates several collections advances the counter by one for each.
    */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);
@@ -284,9 +292,11 @@ export class WriteTransaction implements Transaction {
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
     this.#countEdit(entry, after);
-    // Start from an empty value. The key may be stored but expired, and replicas apply a splice without checking deadlines.
+    // Start from an empty value. The key may be stored but expired, and replicas apply a splice without
+    // checking deadlines.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value from before feature level 3 is not in the expiry index. This write gives it a revision, so it must enter the index now.
+    // A value from before feature level 3 is not in the expiry index. This write gives it a revision, so it
+    // must enter the index now.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -306,8 +316,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Deletes a key of the expiry index or its expired fields, unless a pending write has changed it. Returns whether expired fields are left,
-   * because the budget is spent.
+   * Deletes a key of the expiry index or its expired fields, unless a pending write has changed it. Returns
+   * whether expired fields are left, because the budget is spent.
    */
   removeExpired(key: Uint8Array, budget: RemovalBudget): boolean {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
@@ -367,7 +377,10 @@ export class WriteTransaction implements Transaction {
     this.add(markMutation(this.scope.useMark(shard), value));
   }
 
-  /** Deletes the import mark of a shard that a client has flushed, so that the import cannot continue on missing data. */
+  /**
+   * Deletes the import mark of a shard that a client has flushed, so that the import cannot continue on
+   * missing data.
+   */
   endImport(shard: ShardId): void {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
   }
@@ -408,7 +421,8 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
-    // Kept collections are edited in place and cannot undo that, so drop them. Later commands decode them again.
+    // Kept collections are edited in place and cannot undo that, so drop them. Later commands decode them
+    // again.
     if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
     this.#writtenPages = undefined;
@@ -447,12 +461,13 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Prepares the replacement of a key: deletes its pages unless they have the id `keptId`, and reports its expiry if that is overdue.
-   * Returns the deadline under which the expiry index lists the key.
+   * Prepares the replacement of a key: deletes its pages unless they have the id `keptId`, and reports its
+   * expiry if that is overdue. Returns the deadline under which the expiry index lists the key.
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
-    // A counter of keys looks the old value up when the entry is applied. A miss would then delay the whole group, and not only this write.
+    // A counter of keys looks the old value up when the entry is applied. A miss would then delay the whole
+    // group, and not only this write.
     const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
     if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
@@ -489,11 +504,12 @@ export class WriteTransaction implements Transaction {
   /** Like `add`, for the mutations of an open collection, which already holds their result. */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
-    // This comes after the mutation, because only then does the rollback drop the collection that was edited in place.
+    // This comes after the mutation, because only then does the rollback drop the collection that was edited
+    // in place.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
-    // Compact only at twice the limit, or a transaction near the limit would compact after every write. `reserve` enforces the exact limit
-    // at the end of the command.
+    // Compact only at twice the limit, or a transaction near the limit would compact after every write.
+    // `reserve` enforces the exact limit at the end of the command.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
 
@@ -511,7 +527,10 @@ export class WriteTransaction implements Transaction {
     );
   }
 
-  /** Removes the mutations that later ones have overwritten. Aborts the transaction if it still exceeds the limit. */
+  /**
+   * Removes the mutations that later ones have overwritten. Aborts the transaction if it still exceeds the
+   * limit.
+   */
   #compact(): void {
     const overlay = this.#overlay;
     const kept = compactMutations(overlay.mutations.slice(this.#savepoint));
@@ -522,7 +541,10 @@ export class WriteTransaction implements Transaction {
   }
 }
 
-/** The deadline under which the expiry index lists the key; 0: none. A value from before feature level 3 is not in the index. */
+/**
+ * The deadline under which the expiry index lists the key; 0: none. A value from before feature level 3 is
+ * not in the index.
+ */
 function indexedDeadlineOf(entry: KeyEntry): number {
   return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;
 }

@@ -16,8 +16,8 @@ interface KeyTally {
 }
 
 /**
- * The busiest commands of this node's clients, and the busiest keys among those that a user may see. Without `permissions`, the cluster
- * has no users. `nameOf` returns an empty name for a keyspace that was dropped.
+ * The busiest commands of this node's clients, and the busiest keys among those that a user may see. Without
+ * `permissions`, the cluster has no users. `nameOf` returns an empty name for a keyspace that was dropped.
  */
 export function nodeBusiest(
   samples: readonly Sample[],
@@ -45,7 +45,10 @@ export function nodeBusiest(
   return { commands, keys };
 }
 
-/** The name of a key may be a secret, such as a session token. So permission to read keys is not enough to learn their names. */
+/**
+ * The name of a key may be a secret, such as a session token. So permission to read keys is not enough to
+ * learn their names.
+ */
 export function mayListKeys(permissions: Permissions | undefined): boolean {
   return permissions?.mayRun("scan") ?? true;
 }
@@ -64,7 +67,10 @@ export function maySee(
     : permissions.mayUseKey(key, "read");
 }
 
-/** Busiest first. This runs on the event loop for thousands of keys, so it leaves all other work to the few that are listed. */
+/**
+ * Busiest first. This runs on the event loop for thousands of keys, so it leaves all other work to the few
+ * that are listed.
+ */
 function talliesOf(samples: readonly Sample[]): readonly KeyTally[] {
   const tallies = new Map<string, KeyTally>();
   for (const sample of samples) {
@@ -73,7 +79,8 @@ function talliesOf(samples: readonly Sample[]): readonly KeyTally[] {
       const requests = sample.weight * sample.stride;
       const tally = tallies.get(id);
       if (tally === undefined) tallies.set(id, { key, samples: [sample], requests });
-      // A request counts once for a key that it names twice, as a transaction does that compares a key and then writes it.
+      // A request counts once for a key that it names twice, as a transaction does that compares a key and
+      // then writes it.
       else if (tally.samples.at(-1) !== sample) {
         tally.samples.push(sample);
         tally.requests += requests;
@@ -93,7 +100,10 @@ function figuresOf({ samples, requests }: KeyTally): Pick<BusyKey, "requests" | 
   return { requests, variance, commands };
 }
 
-/** What an observation with the probability 1 / `weight` adds to the variance of an estimate (Horvitz and Thompson). */
+/**
+ * What an observation with the probability 1 / `weight` adds to the variance of an estimate (Horvitz and
+ * Thompson).
+ */
 function varianceOf(weight: number): number {
   return weight * (weight - 1);
 }

@@ -1,10 +1,12 @@
 /**
- * Keeps a random sample of the requests that this node's clients have sent in the last minute. `node-busiest.ts` computes the busiest
- * keys and commands from it. A connection asks `isDue` for each request, which costs one decrement, and only then calls `record`.
+ * Keeps a random sample of the requests that this node's clients have sent in the last minute.
+ * `node-busiest.ts` computes the busiest keys and commands from it. A connection asks `isDue` for each
+ * request, which costs one decrement, and only then calls `record`.
  *
- * Each request is sampled with the probability 1 / `interval`, so a sample stands for `interval` requests. The distance to the next
- * sample is random, because a fixed one would always meet the same command of a client's loop. The interval follows the load, so that
- * even the busiest node samples only a few dozen keys a second. That bounds both the CPU time and the memory.
+ * Each request is sampled with the probability 1 / `interval`, so a sample stands for `interval` requests.
+ * The distance to the next sample is random, because a fixed one would always meet the same command of a
+ * client's loop. The interval follows the load, so that even the busiest node samples only a few dozen keys a
+ * second. That bounds both the CPU time and the memory.
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ClientProtocolName } from "../../health/busiest.ts";
@@ -33,11 +35,14 @@ export interface SampledKey {
 
 const WINDOW_MS = 60_000;
 /**
- * Each sampled key costs one credit, and so does a request without keys. The interval doubles when the credit is used up, and is halved
- * when it reaches `CREDIT_MAX`. Either way, the credit then starts from the middle.
+ * Each sampled key costs one credit, and so does a request without keys. The interval doubles when the credit
+ * is used up, and is halved when it reaches `CREDIT_MAX`. Either way, the credit then starts from the middle.
  */
 const CREDIT_MAX = 128;
-/** The credit that a second adds is the minimum plus the interval, because a quiet node has less CPU time to compare the cost with. */
+/**
+ * The credit that a second adds is the minimum plus the interval, because a quiet node has less CPU time to
+ * compare the cost with.
+ */
 const CREDIT_PER_SECOND_MIN = 4;
 const CREDIT_PER_SECOND_MAX = 64;
 const KEYS_PER_SAMPLE_MAX = 16;
@@ -104,7 +109,10 @@ export class RequestSampler {
     this.#drawCountdown();
   }
 
-  /** The geometric distribution has no memory, so drawing again after a change of the interval favors no request. */
+  /**
+   * The geometric distribution has no memory, so drawing again after a change of the interval favors no
+   * request.
+   */
   #drawCountdown(): void {
     const skipped = Math.log1p(-this.#random.float()) / Math.log1p(-1 / this.#interval);
     this.#countdown = (1 + skipped) | 0;

@@ -1,4 +1,7 @@
-/** What the sampler records of a Redis command or a native request: its name and its keys, and never another argument. */
+/**
+ * What the sampler records of a Redis command or a native request: its name and its keys, and never another
+ * argument.
+ */
 import { REQUEST_KINDS, type RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
@@ -35,7 +38,10 @@ export function recordCommand(
   sampler.record(local === "" ? "http" : "redis", name.toUpperCase(), database?.id, keys);
 }
 
-/** Whether the request is an application's read or write. Administration, sessions and the polls of a watch are not. */
+/**
+ * Whether the request is an application's read or write. Administration, sessions and the polls of a watch
+ * are not.
+ */
 export function isDataRequest({ kind }: ClientRequest): boolean {
   return REQUEST_KINDS[kind].access !== "admin" && kind !== "openSession" && kind !== "changes";
 }
@@ -49,7 +55,10 @@ export function recordRequest(
   return sampler.record(protocol, METHOD_NAMES[kind] ?? kind, keyspace, keysOf(request));
 }
 
-/** Whether the request must not count: it was denied, or the client will send it again to another node or in another form. */
+/**
+ * Whether the request must not count: it was denied, or the client will send it again to another node or in
+ * another form.
+ */
 export function isRedirected(response: ClientResponse): boolean {
   if (response.kind !== "error") return false;
   return response.error === "DENIED" || response.error === "NOT_LEADER" || response.error === "CROSS_SHARD";

@@ -1,9 +1,9 @@
 /**
- * One client of the binary protocol: bytes → frames → requests → handler → responses → frames. Many requests may be in
- * flight; each is answered as soon as its response is there, in any order.
+ * One client of the binary protocol: bytes → frames → requests → handler → responses → frames. Many requests
+ * may be in flight; each is answered as soon as its response is there, in any order.
  *
- * A frame whose body does not decode is answered with an error. A frame with a wrong length or checksum ends the connection,
- * because the beginning of the next frame is unknown.
+ * A frame whose body does not decode is answered with an error. A frame with a wrong length or checksum ends
+ * the connection, because the beginning of the next frame is unknown.
  */
 
 import { setCaller } from "../../../protocol/client/caller.ts";
@@ -69,7 +69,10 @@ const TOO_MANY_WATCHES = errorResponse(
   `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
 );
 
-/** `DeferredReads` expects slots that wrap around at a mask. The slots of this connection never do, so the mask is as large as possible. */
+/**
+ * `DeferredReads` expects slots that wrap around at a mask. The slots of this connection never do, so the
+ * mask is as large as possible.
+ */
 const SLOT_MASK = 0x7fff_ffff;
 /** Replaces the id in the slot of a request that was answered. */
 const ANSWERED = -1;
@@ -83,13 +86,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   #routing: Routing = "redirect";
   #inFlight = 0;
   /**
-   * How many of the requests in flight wait for changes. They may wait for seconds, so they do not count toward the limit at which the
-   * connection stops reading requests.
+   * How many of the requests in flight wait for changes. They may wait for seconds, so they do not count
+   * toward the limit at which the connection stops reading requests.
    */
   #watching = 0;
   /**
-   * Each request in flight has a slot, an index into these arrays (not a hash slot). They hold the client's id for the request, and the
-   * request itself if it may be sent again.
+   * Each request in flight has a slot, an index into these arrays (not a hash slot). They hold the client's
+   * id for the request, and the request itself if it may be sent again.
    */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];
@@ -154,7 +157,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   /**
-   * The handler knows a request by its slot, not by the client's id. So a client that used one id twice gets two responses with that id.
+   * The handler knows a request by its slot, not by the client's id. So a client that used one id twice gets
+   * two responses with that id.
    */
   reply(slot: number, response: ClientResponse): void {
     if (this.#ids[slot] === ANSWERED) return;
@@ -193,8 +197,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   /**
-   * Passes a request to the handler. After an exception the handler may still reply, so the slot is never reused: that late reply would
-   * answer another request.
+   * Passes a request to the handler. After an exception the handler may still reply, so the slot is never
+   * reused: that late reply would answer another request.
    */
   #dispatch(request: ClientRequest, slot: number): void {
     const { access, handler, env } = this.#parts;

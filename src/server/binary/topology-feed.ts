@@ -20,13 +20,17 @@ export interface TopologyUpdate {
   write(writer: ByteWriter, requestId: number): void;
 }
 
-/** Most bytes that one sweep pushes. With very many subscribers an update takes several sweeps. */
+/**
+ * The maximum number of bytes that one sweep pushes. With very many subscribers an update takes several
+ * sweeps.
+ */
 const SWEEP_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Pushes the topology to subscribers after a change of members, replicas or leaders. It compares several times a second, so
- * the changes in between (the elections after a node failed, for example) are one push. A client that has not read the last
- * push is skipped and later gets only the latest topology, so slow clients cost the node no memory.
+ * Pushes the topology to subscribers after a change of members, replicas or leaders. It compares several
+ * times a second, so the changes in between (the elections after a node failed, for example) are one push. A
+ * client that has not read the last push is skipped and later gets only the latest topology, so slow clients
+ * cost the node no memory.
  */
 export class TopologyFeed implements ReplySink {
   readonly #handler: RequestHandler;

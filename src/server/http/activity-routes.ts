@@ -1,4 +1,7 @@
-/** The recent activity of the cluster. The node that receives a request asks all members, and adds up their answers. */
+/**
+ * The recent activity of the cluster. The node that receives a request asks all members, and adds up their
+ * answers.
+ */
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { Activity, ClientResponse } from "../../../protocol/messages.ts";
 import { type Busiest, type ClusterBusiest, clusterBusiest } from "../../health/busiest.ts";

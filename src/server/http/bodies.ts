@@ -3,7 +3,10 @@ import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
 import type { BodyStream } from "./connection/response.ts";
 import { Problem } from "./problem.ts";
 
-/** Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this size. */
+/**
+ * Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this
+ * size.
+ */
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** Headers that change the meaning of a body, each with its only supported value. */
@@ -24,7 +27,9 @@ export type Part = Uint8Array | { readonly byteLength: number; readonly chunks: 
 /** Fetches the next part of a response, or `undefined` at its end. A rejection aborts the connection. */
 export type NextPart = () => Promise<Part | undefined>;
 
-/** Receives and sends bodies within one memory budget, so that slow clients cannot exhaust the node's memory. */
+/**
+ * Receives and sends bodies within one memory budget, so that slow clients cannot exhaust the node's memory.
+ */
 export class Bodies {
   #freeBytes: number;
 
@@ -62,7 +67,10 @@ export class Bodies {
     }
   }
 
-  /** A response body that begins with `first`, and fetches each further part when the client has read the last. Throws `Problem`. */
+  /**
+   * A response body that begins with `first`, and fetches each further part when the client has read the
+   * last. Throws `Problem`.
+   */
   send(first: Part, nextPart?: NextPart): Uint8Array | BodyStream {
     const isWhole = nextPart === undefined && first instanceof Uint8Array;
     if (isWhole && first.length <= CHUNK_BYTES) return first;
@@ -87,8 +95,8 @@ export class Bodies {
   }
 
   /**
-   * Whether there is room to copy a result that will be passed to `send`. Many reads can complete in one callback, before
-   * any of their routes continues, so the copy counts against the budget until then.
+   * Whether there is room to copy a result that will be passed to `send`. Many reads can complete in one
+   * callback, before any of their routes continues, so the copy counts against the budget until then.
    */
   mayCopy(bytes: number): boolean {
     if (bytes <= CHUNK_BYTES) return true;
@@ -100,7 +108,10 @@ export class Bodies {
     return true;
   }
 
-  /** Counts a result that arrives in parts against the budget, until it is disposed. `add` returns whether there is room for a part. */
+  /**
+   * Counts a result that arrives in parts against the budget, until it is disposed. `add` returns whether
+   * there is room for a part.
+   */
   gather(): Disposable & { add(bytes: number): boolean } {
     let length = 0;
     let reserved = 0;

@@ -1,4 +1,6 @@
-/** Runs a Redis command on a real Redis connection, which exists in memory for the duration of the request. */
+/**
+ * Runs a Redis command on a real Redis connection, which exists in memory for the duration of the request.
+ */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { RESP_LIMITS } from "../../../protocol/resp/resp.ts";
@@ -48,7 +50,10 @@ const ERROR_LENGTH_MAX = 4096;
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /** The errors of a Redis connection whose reply would exceed its own limit. */
 const REPLY_TOO_LARGE = /^ERR the replies (of this connection would be|are) larger than \d+ bytes/;
-/** Parsing this many arguments takes long enough that other clients are served, for `PAUSE_MS`, before the command runs. */
+/**
+ * Parsing this many arguments takes long enough that other clients are served, for `PAUSE_MS`, before the
+ * command runs.
+ */
 const MANY_ARGUMENTS = 50_000;
 const PAUSE_MS = 5;
 
@@ -111,7 +116,10 @@ function encodeOrRefuse(args: readonly Uint8Array[]): Uint8Array {
   }
 }
 
-/** Sends one command. Half-closing the Redis connection ends a blocked command, so that follows the HTTP connection. */
+/**
+ * Sends one command. Half-closing the Redis connection ends a blocked command, so that follows the HTTP
+ * connection.
+ */
 async function roundTrip(
   { node, request, client, bodies }: Exchange,
   command: Uint8Array,

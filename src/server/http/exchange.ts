@@ -70,7 +70,9 @@ export class Exchange {
     return this.#expect(response, request, expected);
   }
 
-  /** Executes a request on the node of `?node=`. The route must have authorized it. Rejects with `Problem`. */
+  /**
+   * Executes a request on the node of `?node=`. The route must have authorized it. Rejects with `Problem`.
+   */
   async askNode<Kind extends ClientResponse["kind"]>(
     request: ClientRequest,
     expected: Kind,
@@ -84,8 +86,9 @@ export class Exchange {
   }
 
   /**
-   * The keyspace of `?keyspace=`; `undefined`: the default one. This node's own list comes first, because leaderless
-   * keyspaces work while the system group has no majority. Only that group can tell that a keyspace does not exist.
+   * The keyspace of `?keyspace=`; `undefined`: the default one. This node's own list comes first, because
+   * leaderless keyspaces work while the system group has no majority. Only that group can tell that a
+   * keyspace does not exist.
    */
   async keyspace(): Promise<Keyspace | undefined> {
     const { keyspace: name = DEFAULT_KEYSPACE } = this.query;
@@ -161,7 +164,10 @@ export class Exchange {
   }
 }
 
-/** The result of a write is copied whatever the memory budget says, because OVERLOADED would claim that nothing was done. */
+/**
+ * The result of a write is copied whatever the memory budget says, because OVERLOADED would claim that
+ * nothing was done.
+ */
 function ownedResult(response: ClientResponse): ClientResponse {
   return response.kind === "value"
     ? { ...response, value: response.value && new Uint8Array(response.value) }

@@ -1,6 +1,7 @@
 /**
- * The HTTP API. A request is matched to a route, checked for its origin and authenticated. The route then turns it into
- * the native requests that the binary protocol carries, so routing, permissions and sessions are those of the main port.
+ * The HTTP API. A request is matched to a route, checked for its origin and authenticated. The route then
+ * turns it into the native requests that the binary protocol carries, so routing, permissions and sessions
+ * are those of the main port.
  */
 import type { Caller } from "../../../protocol/client/caller.ts";
 import type { Connection } from "../../env/env.ts";
@@ -46,7 +47,10 @@ class Session implements HttpSession {
   readonly #bodies: Bodies;
   readonly #warnings: Warnings;
   readonly #connection: Connection;
-  /** Such a connection gets one request, and only for monitoring: an orchestrator must not kill a node because it is full. */
+  /**
+   * Such a connection gets one request, and only for monitoring: an orchestrator must not kill a node because
+   * it is full.
+   */
   readonly #isOverLimit: boolean;
   readonly #login: Login;
   /** `undefined`: the client has logged in, or needs no login. */

@@ -3,8 +3,9 @@ import { utf8 } from "../../lib/bytes.ts";
 const [QUOTE, BACKSLASH, COMMA, OPEN_ARRAY, OPEN_OBJECT] = utf8('"\\,[{');
 
 /**
- * Parses a request body; `undefined`: it is not JSON. `checkCounts` first gets the numbers of commas and of arrays and objects as they
- * grow, and throws to bound them: 16 MiB of brackets would take seconds and more than 1 GiB.
+ * Parses a request body; `undefined`: it is not JSON. `checkCounts` first gets the numbers of commas and of
+ * arrays and objects as they grow, and throws to bound them: 16 MiB of brackets would take seconds and more
+ * than 1 GiB.
  */
 export function parseJson(
   body: Uint8Array,

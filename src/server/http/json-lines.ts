@@ -1,4 +1,7 @@
-/** Encodes results as JSON. Escapes can make the text six times as large as its data, so large results are encoded while they are sent. */
+/**
+ * Encodes results as JSON. Escapes can make the text six times as large as its data, so large results are
+ * encoded while they are sent.
+ */
 import { utf8 } from "../../lib/bytes.ts";
 import type { Part } from "./bodies.ts";
 

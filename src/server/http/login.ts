@@ -13,8 +13,8 @@ interface VerifiedLogin {
 }
 
 /**
- * Basic authentication (RFC 7617). As on the main port, a connection logs in once: its credentials are verified again
- * only if they or the users have changed.
+ * Basic authentication (RFC 7617). As on the main port, a connection logs in once: its credentials are
+ * verified again only if they or the users have changed.
  */
 export class Login {
   readonly #access: Access;
@@ -34,7 +34,8 @@ export class Login {
     if (known?.authorization === authorization && known.permissions === access.permissionsOf(known.user)) {
       return known.user;
     }
-    // Clients of a proxy share connections. An entry that survived a mismatch would let them guess without throttling.
+    // Clients of a proxy share connections. An entry that survived a mismatch would let them guess without
+    // throttling.
     this.#verified = undefined;
     const user = await this.#verify(authorization, this.#connection.remote);
     this.#verified = { authorization, user, permissions: access.permissionsOf(user) };

@@ -71,7 +71,10 @@ export const PARAMETERS = {
 export type ParameterName = keyof typeof PARAMETERS;
 export type Query = { readonly [Name in ParameterName]?: ReturnType<(typeof PARAMETERS)[Name]["parse"]> };
 
-/** Throws `Problem`, also for an unknown parameter: a misspelled `keyspace` must not send a write to the default one. */
+/**
+ * Throws `Problem`, also for an unknown parameter: a misspelled `keyspace` must not send a write to the
+ * default one.
+ */
 export function parseQuery(query: Target["query"], allowed: readonly ParameterName[]): Query {
   const parsed: Record<string, unknown> = {};
   for (const [given, bytes] of query) {

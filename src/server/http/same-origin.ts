@@ -7,7 +7,9 @@ import { Problem } from "./problem.ts";
 /** Hosts that DNS cannot point to another machine. */
 const FIXED_HOST = /^(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:.]+\]|localhost)(:\d+)?$/;
 
-/** Throws `Problem` for a cross-origin request, or for a host name that may be the result of DNS rebinding. */
+/**
+ * Throws `Problem` for a cross-origin request, or for a host name that may be the result of DNS rebinding.
+ */
 export function requireSameOrigin(headers: RequestHeaders, hostNames: readonly string[]): void {
   const host = headers.get("host")?.toLowerCase();
   if (host !== undefined && !FIXED_HOST.test(host)) {

@@ -1,4 +1,7 @@
-/** The results of `flotilla status`, `keyspace list` and `explain`, as `--json` prints them, and the console's overview. */
+/**
+ * The results of `flotilla status`, `keyspace list` and `explain`, as `--json` prints them, and the console's
+ * overview.
+ */
 
 import { locateSlot } from "../../../protocol/client/slot-location.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";

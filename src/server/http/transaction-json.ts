@@ -1,4 +1,7 @@
-/** Transactions as JSON. An unknown field is an error, because a misspelled comparison must not let a write through. */
+/**
+ * Transactions as JSON. An unknown field is an error, because a misspelled comparison must not let a write
+ * through.
+ */
 
 import type {
   KeyComparison,

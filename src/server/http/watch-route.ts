@@ -1,4 +1,7 @@
-/** Streams a watch as server-sent events. The node follows the groups for the client, and reads on only when the client has. */
+/**
+ * Streams a watch as server-sent events. The node follows the groups for the client, and reads on only when
+ * the client has.
+ */
 
 import { groupRanges } from "../../../protocol/client/slot-location.ts";
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";

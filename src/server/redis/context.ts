@@ -35,7 +35,10 @@ import type { Sentinel } from "./sentinel/sentinel.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import type { Tracking } from "./tracking/tracking.ts";
 
-/** One connection. Each command has a position in the order of replies, at which it replies exactly once, now or later. */
+/**
+ * One connection. Each command has a position in the order of replies, at which it replies exactly once, now
+ * or later.
+ */
 export interface CommandContext extends Subscriber {
   readonly server: ServerContext;
   /** Unique in the cluster; see `client-ids.ts`. */
@@ -54,7 +57,10 @@ export interface CommandContext extends Subscriber {
   transaction: QueuedCommands | undefined;
   /** The keys that it watches. */
   readonly watched: WatchList;
-  /** Whether the connection follows the rules of Redis Cluster, and gets MOVED for keys that another node leads. */
+  /**
+   * Whether the connection follows the rules of Redis Cluster, and gets MOVED for keys that another node
+   * leads.
+   */
   readonly redirects: boolean;
   /** Set by READONLY: this node's replica serves reads. */
   readsStale: boolean;
@@ -64,19 +70,22 @@ export interface CommandContext extends Subscriber {
   tracker: Tracker | undefined;
 
   /**
-   * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for.
-   * Pipelined reads that are sent this way may overtake each other.
+   * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency
+   * that READONLY asks for. Pipelined reads that are sent this way may overtake each other.
    */
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void;
-  /** Sends the native requests that `translate` returns in the same way, and replies at `position` with their result. */
+  /**
+   * Sends the native requests that `translate` returns in the same way, and replies at `position` with their
+   * result.
+   */
   translate(translate: Translate, args: Arguments, position: number): void;
 
   /** Starts the reply of `position`, which ends with `end`. Only one reply at a time is written. */
   begin(position: number): RespWriter;
   end(position: number): void;
   /**
-   * Replies with a list, where `undefined` stands for a missing value. A long one is written in steps, as the client reads it. The
-   * reply releases `reservedBytes` when it is written.
+   * Replies with a list, where `undefined` stands for a missing value. A long one is written in steps, as the
+   * client reads it. The reply releases `reservedBytes` when it is written.
    */
   list(position: number, items: ListItems, reservedBytes: number): void;
   /** Replies `+text`. */
@@ -84,13 +93,16 @@ export interface CommandContext extends Subscriber {
   /** Replies with an error. `message` begins with its code. */
   error(position: number, message: string): void;
   /**
-   * Reserves `bytes` that a command gathers for its reply; a negative number releases them. `false`: the connection has too many
-   * bytes of gathered and unread replies, and the command must fail with the error `tooManyBytes`.
+   * Reserves `bytes` that a command gathers for its reply; a negative number releases them. `false`: the
+   * connection has too many bytes of gathered and unread replies, and the command must fail with the error
+   * `tooManyBytes`.
    */
   reserve(bytes: number): boolean;
   readonly tooManyBytes: string;
 
-  /** Whether the command at `position` and later ones are answered. `skip`: all but this command and the next. */
+  /**
+   * Whether the command at `position` and later ones are answered. `skip`: all but this command and the next.
+   */
   setReplies(mode: "on" | "off" | "skip", position: number): void;
   /** Closes the connection after the replies of earlier commands. */
   quit(): void;

@@ -1,11 +1,12 @@
 /**
- * The Redis server. `RedisServer` accepts connections and holds what they share. `connection/` takes each command from the socket to its
- * reply, and `connection/plan.ts` describes that way. `commands/` has the command table and the commands about the connection itself. Each
- * other folder implements one feature and its commands.
+ * The Redis server. `RedisServer` accepts connections and holds what they share. `connection/` takes each
+ * command from the socket to its reply, and `connection/plan.ts` describes that way. `commands/` has the
+ * command table and the commands about the connection itself. Each other folder implements one feature and
+ * its commands.
  *
- * The data commands are in `src/redis`, because they run on the leader of their keys. For example, this node answers `CLIENT SETNAME app`
- * with a function in `commands/client-commands.ts`. It sends `HSET user:1 name Ada` to the router, and the leader calls the function in
- * `src/redis/commands/hashes.ts`.
+ * The data commands are in `src/redis`, because they run on the leader of their keys. For example, this node
+ * answers `CLIENT SETNAME app` with a function in `commands/client-commands.ts`. It sends `HSET user:1 name
+ * Ada` to the router, and the leader calls the function in `src/redis/commands/hashes.ts`.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
@@ -132,7 +133,8 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
-      // The scripts of a transaction share the measurement of its EXEC, which must end when one of them has used up the limit.
+      // The scripts of a transaction share the measurement of its EXEC, which must end when one of them has
+      // used up the limit.
       work.allow(QUEUED_SCRIPT_CPU_MS);
       const error = compiler.check(script);
       if (error !== undefined) work.check();

@@ -1,10 +1,10 @@
 /**
- * The input of a compaction: merges sorted runs of tables into one sequence. A compaction only reads forward and to
- * the end, so this is faster than the `MergeCursor` of readers:
+ * The input of a compaction: merges sorted runs of tables into one sequence. A compaction only reads forward
+ * and to the end, so this is faster than the `MergeCursor` of readers:
  *
  * - A table is open only while it is read, 256 KiB at a time, past the block cache.
- * - Six bytes of each run's next key, behind the prefix that all keys share, are kept as a number. Most comparisons
- *   compare two numbers.
+ * - Six bytes of each run's next key, behind the prefix that all keys share, are kept as a number. Most
+ *   comparisons compare two numbers.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { compareRanges, type Entry, NO_ENTRY } from "../entry.ts";
@@ -24,7 +24,10 @@ export class CompactionInput {
   /** A binary heap of the runs that have an entry left. */
   readonly #heap: Run[] = [];
 
-  /** `runs`: file numbers of disjoint tables in key order. `sharedBytes`: length of the prefix that all keys share. */
+  /**
+   * `runs`: file numbers of disjoint tables in key order. `sharedBytes`: length of the prefix that all keys
+   * share.
+   */
   constructor(fs: FileSystem, directory: string, runs: readonly (readonly number[])[], sharedBytes: number) {
     this.#runs = runs.map((numbers) => new Run(fs, directory, numbers, sharedBytes));
   }

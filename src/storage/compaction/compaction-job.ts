@@ -1,6 +1,6 @@
 /**
- * The compaction job: merges tables into new ones, on the background thread. Entries that no reader can see any more are
- * left out (`visibility.ts`).
+ * The compaction job: merges tables into new ones, on the background thread. Entries that no reader can see
+ * any more are left out (`visibility.ts`).
  */
 import type { FileSystem } from "../../env/env.ts";
 import type { KeyRange } from "../key-range.ts";
@@ -41,7 +41,9 @@ export interface CompactArgument {
   readonly stop: Int32Array;
 }
 
-/** Merges tables into new ones, durable except for their directory entries. Returns none if nothing was left. */
+/**
+ * Merges tables into new ones, durable except for their directory entries. Returns none if nothing was left.
+ */
 export async function compactTables(
   fs: FileSystem,
   argument: CompactArgument,

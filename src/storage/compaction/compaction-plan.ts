@@ -1,7 +1,8 @@
 /**
- * What a compaction does, and which tables it must include. All reads rely on this: of two tables that overlap, range
- * tombstones included, the deeper one is older. To keep that true, a plan also takes the tables of the output level
- * that overlap its inputs. In level 0, where tables overlap, it takes all tables that are connected by overlaps.
+ * What a compaction does, and which tables it must include. All reads rely on this: of two tables that
+ * overlap, range tombstones included, the deeper one is older. To keep that true, a plan also takes the
+ * tables of the output level that overlap its inputs. In level 0, where tables overlap, it takes all tables
+ * that are connected by overlaps.
  */
 import { disjoint, firstNotBefore, type KeyRange, overlap, overlapping, rangeOf } from "../key-range.ts";
 import type { TableMeta } from "../manifest/manifest.ts";
@@ -15,23 +16,25 @@ export type CompactionCause = "level 0" | "reads" | "size" | "tombstones" | "exp
  */
 export interface CompactionPlan {
   /**
-   * `merge`: rewrites the inputs as new tables. `move`: moves the inputs to the output level unchanged. `drop`:
-   * removes the inputs, because no reader can see any of their entries and they hide nothing.
+   * `merge`: rewrites the inputs as new tables. `move`: moves the inputs to the output level unchanged.
+   * `drop`: removes the inputs, because no reader can see any of their entries and they hide nothing.
    */
   readonly kind: "merge" | "move" | "drop";
   readonly cause: CompactionCause;
   readonly level: number;
-  /** The level of the output: below `level`, or `level` itself when tables are rewritten to remove garbage. */
+  /**
+   * The level of the output: below `level`, or `level` itself when tables are rewritten to remove garbage.
+   */
   readonly outputLevel: number;
   readonly inputs: readonly TableMeta[];
   /**
-   * Disjoint, sorted ranges in which tables below the output level that overlap the inputs have keys. Tombstones in
-   * these ranges must be kept.
+   * Disjoint, sorted ranges in which tables below the output level that overlap the inputs have keys.
+   * Tombstones in these ranges must be kept.
    */
   readonly deeper: readonly KeyRange[];
   /**
-   * Tables directly below the output level that overlap the inputs. An output table must not overlap too many of
-   * them.
+   * Tables directly below the output level that overlap the inputs. An output table must not overlap too many
+   * of them.
    */
   readonly below: readonly BelowTable[];
 }
@@ -51,11 +54,14 @@ export interface CompactionView {
   /** The sequence number of the oldest snapshot; `SEQUENCE_MAX` without any. */
   readonly oldestSnapshot: number;
   /**
-   * Set if level 0 should be merged for its garbage alone, although it is not full. Estimates the bytes that the range
-   * tombstones of one of its tables hide.
+   * Set if level 0 should be merged for its garbage alone, although it is not full. Estimates the bytes that
+   * the range tombstones of one of its tables hide.
    */
   readonly hiddenByRanges?: ((table: TableMeta) => number) | undefined;
-  /** Tables of level 0 up to this number should be merged because they were read so often, although the level is not full. */
+  /**
+   * Tables of level 0 up to this number should be merged because they were read so often, although the level
+   * is not full.
+   */
   readonly readUpTo?: number | undefined;
   /** Plans that are being carried out. */
   readonly running: readonly CompactionPlan[];
@@ -65,8 +71,8 @@ export interface CompactionView {
 const WIDENED_TABLES = 25;
 
 /**
- * Plans the merge of `tables` into `outputLevel`, with the tables there that overlap them. `tables` are of `level`;
- * no other table of it overlaps them. `tableBytes`: target length of a table.
+ * Plans the merge of `tables` into `outputLevel`, with the tables there that overlap them. `tables` are of
+ * `level`; no other table of it overlaps them. `tableBytes`: target length of a table.
  */
 export function mergePlan(
   levels: CompactionView["levels"],
@@ -111,8 +117,8 @@ export function planOf(
 }
 
 /**
- * Whether two plans must not run at the same time: they use the same table, or one writes where the other reads or
- * writes. Plans for separate levels are independent, because deeper tables stay deeper.
+ * Whether two plans must not run at the same time: they use the same table, or one writes where the other
+ * reads or writes. Plans for separate levels are independent, because deeper tables stay deeper.
  */
 export function conflict(a: CompactionPlan, b: CompactionPlan): boolean {
   if (a.outputLevel < b.level || b.outputLevel < a.level) return false;

@@ -1,23 +1,24 @@
 /**
- * Decides which tables to compact next: levelled compaction (O'Neil et al., "The Log-Structured Merge-Tree", 1996),
- * with the levels of LevelDB and the level sizes of RocksDB. Level 0 holds flushed memtables, which overlap. Every
- * deeper level is one sorted run of disjoint tables.
+ * Decides which tables to compact next: levelled compaction (O'Neil et al., "The Log-Structured Merge-Tree",
+ * 1996), with the levels of LevelDB and the level sizes of RocksDB. Level 0 holds flushed memtables, which
+ * overlap. Every deeper level is one sorted run of disjoint tables.
  *
  * The policy picks the first that applies:
  *
  * 1. Drop tables of which no reader can see anything.
  * 2. Compact the level that is most over its target into the next one.
  * 3. Merge level 0 into the next one if many reads had to look there (`compactor.ts`).
- * 4. Remove garbage (tombstones, expired values, versions kept for old snapshots): merge a table with the tables that
- *    its tombstones hide, or rewrite it if they hide nothing. Only if it frees enough for what it reads. Tables of
- *    level 0 wait for this until the store is hardly written to (`garbage-timer.ts`).
+ * 4. Remove garbage (tombstones, expired values, versions kept for old snapshots): merge a table with the
+ *    tables that its tombstones hide, or rewrite it if they hide nothing. Only if it frees enough for what it
+ *    reads. Tables of level 0 wait for this until the store is hardly written to (`garbage-timer.ts`).
  *
- * In a level that is too full, the policy picks the table that overlaps the fewest bytes of the next level, relative
- * to its own size. The oldest table wins a tie. With uniform updates this is as good as LevelDB's round robin over the
- * key space. With skewed updates it avoids merges that rewrite much data in order to move little.
+ * In a level that is too full, the policy picks the table that overlaps the fewest bytes of the next level,
+ * relative to its own size. The oldest table wins a tie. With uniform updates this is as good as LevelDB's
+ * round robin over the key space. With skewed updates it avoids merges that rewrite much data in order to
+ * move little.
  *
- * It does not run anything (`compactor.ts` does), and it never sees entries, only the tables' metadata. It is a pure
- * function, so tests and `bench/engine/sim-store.ts` run it without a disk.
+ * It does not run anything (`compactor.ts` does), and it never sees entries, only the tables' metadata. It is
+ * a pure function, so tests and `bench/engine/sim-store.ts` run it without a disk.
  */
 
 import { endsBefore, overlap, overlapping, rangeOf } from "../key-range.ts";
@@ -42,14 +43,14 @@ export interface CompactionLimits extends LevelLimits {
 }
 
 /**
- * An output table may overlap this many times its target length in the level below. A table that overlaps more is not
- * moved there unchanged.
+ * An output table may overlap this many times its target length in the level below. A table that overlaps
+ * more is not moved there unchanged.
  */
 export const BELOW_TABLES = 10;
 
 /**
- * The most urgent compaction that can run now, or `undefined`. Every plan moves bytes to a deeper level or removes
- * garbage, so a series of compactions ends.
+ * The most urgent compaction that can run now, or `undefined`. Every plan moves bytes to a deeper level or
+ * removes garbage, so a series of compactions ends.
  */
 export function pickCompaction(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   return pickDrop(view) ?? pickFullLevel(view, limits) ?? pickRead(view, limits) ?? pickGarbage(view, limits);
@@ -70,7 +71,10 @@ function pickDrop(view: CompactionView): CompactionPlan | undefined {
   return undefined;
 }
 
-/** The number of a table's tombstones, plus its expiring values once all of those have expired. They only hide older entries. */
+/**
+ * The number of a table's tombstones, plus its expiring values once all of those have expired. They only hide
+ * older entries.
+ */
 function pointGarbageOf({ tombstones, expiring, latestExpiry }: TableMeta, now: number): number {
   return tombstones + (latestExpiry <= now ? expiring : 0);
 }
@@ -117,8 +121,9 @@ function pickRead(view: CompactionView, limits: CompactionLimits): CompactionPla
 }
 
 /**
- * Plans a compaction of level 0 into the base level, the first deeper level that is in use. It moves all tables that need no rewrite. If
- * there are none, it merges the oldest table together with all tables of level 0 that overlap it, directly or indirectly.
+ * Plans a compaction of level 0 into the base level, the first deeper level that is in use. It moves all
+ * tables that need no rewrite. If there are none, it merges the oldest table together with all tables of
+ * level 0 that overlap it, directly or indirectly.
  */
 function pickLevel0(
   { levels }: CompactionView,
@@ -155,8 +160,8 @@ function pickPush(view: CompactionView, limits: CompactionLimits, level: number)
 }
 
 /**
- * Plans one table into the next level: moved if it overlaps nothing there, unless a rewrite would remove enough
- * garbage.
+ * Plans one table into the next level: moved if it overlaps nothing there, unless a rewrite would remove
+ * enough garbage.
  */
 export function pushPlan(
   view: CompactionView,
@@ -175,8 +180,8 @@ export function pushPlan(
 }
 
 /**
- * Whether a table can move to `level` without a rewrite. It must overlap nothing there. Nor may it overlap too much of the level below
- * that, because its next compaction would have to rewrite all of that data.
+ * Whether a table can move to `level` without a rewrite. It must overlap nothing there. Nor may it overlap
+ * too much of the level below that, because its next compaction would have to rewrite all of that data.
  */
 function canMove(
   levels: CompactionView["levels"],
@@ -220,8 +225,8 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
 export const IDLE_SHARE = 1 / 4;
 
 /**
- * Looks for garbage from the deepest level up. Tombstones there hide nothing and are cheap to remove, and later merges from above then have
- * less to read.
+ * Looks for garbage from the deepest level up. Tombstones there hide nothing and are cheap to remove, and
+ * later merges from above then have less to read.
  */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
@@ -237,7 +242,10 @@ function pickGarbage(view: CompactionView, limits: CompactionLimits): Compaction
     : pickLevel0Garbage(view, limits, share, view.hiddenByRanges);
 }
 
-/** Merges tables of level 0 into the base level if their garbage, with what it hides, is enough of the bytes read. */
+/**
+ * Merges tables of level 0 into the base level if their garbage, with what it hides, is enough of the bytes
+ * read.
+ */
 function pickLevel0Garbage(
   view: CompactionView,
   limits: CompactionLimits,
@@ -271,9 +279,9 @@ function pickLevel0Garbage(
 }
 
 /**
- * Merges a table with the tables that its garbage hides, or rewrites it if it hides nothing. `undefined` if that
- * frees less than `share` of the bytes read: thinly spread tombstones wait until their own level is full. A range
- * tombstone may hide any number of entries, so a table with one is always worth it.
+ * Merges a table with the tables that its garbage hides, or rewrites it if it hides nothing. `undefined` if
+ * that frees less than `share` of the bytes read: thinly spread tombstones wait until their own level is
+ * full. A range tombstone may hide any number of entries, so a table with one is always worth it.
  */
 export function garbagePlan(
   view: CompactionView,
@@ -306,8 +314,8 @@ export function garbagePlan(
 }
 
 /**
- * Whether rewriting the table removes all its garbage: nothing deeper needs it, and no snapshot is older than the
- * table's newest entry.
+ * Whether rewriting the table removes all its garbage: nothing deeper needs it, and no snapshot is older than
+ * the table's newest entry.
  */
 function canBeCleaned({ levels, oldestSnapshot }: CompactionView, level: number, table: TableMeta): boolean {
   return table.largestSequence <= oldestSnapshot && !overlapsFrom(levels, level + 1, table);

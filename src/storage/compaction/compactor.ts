@@ -1,7 +1,7 @@
 /**
- * Runs compactions, one at a time, as long as the policy plans one or a caller has requested one. Merges run on the
- * background thread; one durable manifest edit replaces their inputs with their outputs. Moving or dropping a table
- * is a manifest edit only.
+ * Runs compactions, one at a time, as long as the policy plans one or a caller has requested one. Merges run
+ * on the background thread; one durable manifest edit replaces their inputs with their outputs. Moving or
+ * dropping a table is a manifest edit only.
  */
 import type { Background, Log } from "../../env/env.ts";
 import { COMPACT_JOB } from "../background-jobs.ts";
@@ -27,8 +27,8 @@ import {
 } from "./span-compaction.ts";
 
 /**
- * A merge rewrites 25 bytes in the time that a get takes to look into one more table. But it has a thread of its own, while the
- * program waits for a get. So the time of gets counts five times.
+ * A merge rewrites 25 bytes in the time that a get takes to look into one more table. But it has a thread of
+ * its own, while the program waits for a get. So the time of gets counts five times.
  */
 const BYTES_PER_READ = 125;
 /** Fewer reads are never worth a change of the tables. */
@@ -128,8 +128,8 @@ export class Compactor {
   }
 
   /**
-   * Merges level 0 when gets and seeks have spent enough time there. So reads get faster once a store is hardly written to, and a
-   * store that is hardly read is not rewritten for them.
+   * Merges level 0 when gets and seeks have spent enough time there. So reads get faster once a store is
+   * hardly written to, and a store that is hardly read is not rewritten for them.
    */
   #watchReads(): void {
     const { levels } = this.#host;
@@ -151,7 +151,9 @@ export class Compactor {
     if (this.#running === undefined) this.#mergesLevel0Garbage = false;
   }
 
-  /** Starts the compactions that the new time `now` makes worthwhile. Cheap unless another table has expired. */
+  /**
+   * Starts the compactions that the new time `now` makes worthwhile. Cheap unless another table has expired.
+   */
   timeAdvanced(now: number): void {
     const { metas } = this.#host.levels;
     if (metas === this.#expiryOf && now < this.#nextExpiry) return;
@@ -169,8 +171,8 @@ export class Compactor {
   }
 
   /**
-   * Compacts the current tables that overlap the span; see `Engine.compact`. Rejects if the store fails or is closed
-   * meanwhile.
+   * Compacts the current tables that overlap the span; see `Engine.compact`. Rejects if the store fails or is
+   * closed meanwhile.
    */
   compact(span: KeySpan): Promise<void> {
     const { health, catalog } = this.#host;
@@ -285,7 +287,8 @@ export class Compactor {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
-    // A merge writes hardly more than it reads, so a quarter more is safe. Each table below can add one early cut.
+    // A merge writes hardly more than it reads, so a quarter more is safe. Each table below can add one early
+    // cut.
     const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
     const argument: CompactArgument = {
       directory,

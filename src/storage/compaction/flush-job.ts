@@ -1,6 +1,6 @@
 /**
- * The flush job: writes a sealed memtable as one table of level 0, on the background thread. Entries that no reader can
- * see any more are left out (`visibility.ts`).
+ * The flush job: writes a sealed memtable as one table of level 0, on the background thread. Entries that no
+ * reader can see any more are left out (`visibility.ts`).
  */
 import type { FileSystem } from "../../env/env.ts";
 import { Memtable, type SharedMemtable } from "../memtable/memtable.ts";
@@ -11,8 +11,9 @@ import { SortedRunWriter } from "./sorted-run-writer.ts";
 import { Stripes, stillRead, Visibility } from "./visibility.ts";
 
 /**
- * The number of entries between two pauses. A concurrent compaction gets the thread during these pauses, and processes half as many entries
- * at a time (`compaction-job.ts`). If flushes always went first, a long bulk load would let level 0 grow until writers have to stop.
+ * The number of entries between two pauses. A concurrent compaction gets the thread during these pauses, and
+ * processes half as many entries at a time (`compaction-job.ts`). If flushes always went first, a long bulk
+ * load would let level 0 grow until writers have to stop.
  */
 const PAUSE_ENTRIES = 32_768;
 
@@ -37,7 +38,8 @@ export async function flushMemtable(
   const memtable = Memtable.attach(argument.memtable);
   const stripes = new Stripes(argument.snapshots);
   const rangeTombstones = mergeTombstones(memtable.rangeTombstones, stillRead(stripes));
-  // A flush does not know which keys the older tables hold, so it keeps every tombstone that may hide one of them.
+  // A flush does not know which keys the older tables hold, so it keeps every tombstone that may hide one of
+  // them.
   const visible = new Visibility(stripes, now, rangeTombstones, undefined);
   const options = { directory, numbers: [fileNumber], tableBytes: Number.POSITIVE_INFINITY, table };
   const run = new SortedRunWriter(fs, options, visible.keptRangeTombstones());

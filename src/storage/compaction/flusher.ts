@@ -1,6 +1,7 @@
 /**
- * Flushes sealed memtables to tables of level 0, oldest first, on the background thread. A memtable stays readable
- * until the manifest edit that names its table is durable. Only then are its log files released and its waiters told.
+ * Flushes sealed memtables to tables of level 0, oldest first, on the background thread. A memtable stays
+ * readable until the manifest edit that names its table is durable. Only then are its log files released and
+ * its waiters told.
  */
 import type { Background } from "../../env/env.ts";
 import { FLUSH_JOB } from "../background-jobs.ts";
@@ -134,7 +135,8 @@ export class Flusher {
       this.#flushes++;
       this.#bytesWritten += written.bytes;
     }
-    // Until here both the memtable and its table were read: duplicates are harmless, and no entry was ever missing.
+    // Until here both the memtable and its table were read: duplicates are harmless, and no entry was ever
+    // missing.
     this.#sealed.shift();
     this.#host.flushed(oldest);
     const waiting = this.#waiters;

@@ -1,7 +1,7 @@
 /**
- * Frees the space of deleted and expired data on a store that is hardly written to. On a busy one, memtables fill, and
- * level 0 is merged, so deletions soon meet what they delete. On an idle one they would stay in the memtable or in
- * level 0 for ever, and so would the data.
+ * Frees the space of deleted and expired data on a store that is hardly written to. On a busy one, memtables
+ * fill, and level 0 is merged, so deletions soon meet what they delete. On an idle one they would stay in the
+ * memtable or in level 0 for ever, and so would the data.
  *
  * Some seconds after garbage was made, this estimates how much space it takes. If that is worth the work, the
  * memtable is flushed. Once nothing has been flushed for as long, garbage in level 0 may be merged
@@ -86,8 +86,8 @@ export class GarbageTimer {
   }
 
   /**
-   * Whether a flush frees enough. In the worst case all of the base level is read to get rid of what the memtable
-   * hides.
+   * Whether a flush frees enough. In the worst case all of the base level is read to get rid of what the
+   * memtable hides.
    */
   #isFlushWorthwhile(): boolean {
     const { levels } = this.#host;

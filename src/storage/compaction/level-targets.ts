@@ -1,26 +1,28 @@
 /**
  * Target sizes of the levels. The last level holds nearly everything, and each level above it should be
  * `levelSizeRatio` times smaller. So targets are computed from the last level upwards (RocksDB:
- * `level_compaction_dynamic_level_bytes`). Level 0 is merged into the first level in use, the base level; a level
- * that would be too small to be worth a rewrite stays empty.
+ * `level_compaction_dynamic_level_bytes`). Level 0 is merged into the first level in use, the base level; a
+ * level that would be too small to be worth a rewrite stays empty.
  *
- * Computed from the first level downwards, the last level could be hardly larger than the one above it, and half of
- * the store could be overwritten data (`docs/internals/decisions/level-sizes.md`).
+ * Computed from the first level downwards, the last level could be hardly larger than the one above it, and
+ * half of the store could be overwritten data (`docs/internals/decisions/level-sizes.md`).
  */
 
 import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";
 
 /**
- * The base level may grow to this many times `level1Bytes` before a level is added above it. Another level means one
- * more rewrite of everything and one more place to search. It pays off only when the base level is about
- * `levelSizeRatio` times what level 0 holds.
+ * The base level may grow to this many times `level1Bytes` before a level is added above it. Another level
+ * means one more rewrite of everything and one more place to search. It pays off only when the base level is
+ * about `levelSizeRatio` times what level 0 holds.
  */
 const BASE_GROWTH = 4;
 
 export interface LevelLimits {
   /** Number of tables in level 0 that starts its compaction. */
   readonly level0Tables: number;
-  /** What every level below level 0 may hold, in bytes: about as much as level 0 holds when it is compacted. */
+  /**
+   * What every level below level 0 may hold, in bytes: about as much as level 0 holds when it is compacted.
+   */
   readonly level1Bytes: number;
   /** How many times larger each next level may be. */
   readonly levelSizeRatio: number;
@@ -80,8 +82,8 @@ export function levelScore(
 }
 
 /**
- * Estimate of the bytes that must be written until no level is over its target: level 0 with the base level, then the
- * excess of each level with its share of the next level.
+ * Estimate of the bytes that must be written until no level is over its target: level 0 with the base level,
+ * then the excess of each level with its share of the next level.
  */
 export function compactionDebt(levels: readonly (readonly TableMeta[])[], limits: LevelLimits): number {
   const { base, bytes, targets } = levelTargets(levels, limits);

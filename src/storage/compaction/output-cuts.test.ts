@@ -4,7 +4,10 @@ import { OutputCuts } from "./output-cuts.ts";
 
 const key = (n: number): Uint8Array => utf8(String(n).padStart(5, "0"));
 
-/** Cuts 1000 keys over lower tables that end at every hundredth key. Returns the keys before which a table ends. */
+/**
+ * Cuts 1000 keys over lower tables that end at every hundredth key. Returns the keys before which a table
+ * ends.
+ */
 function cuts(bytes: number, bytesMax: number, endAt?: number): number[] {
   const below = Array.from({ length: 10 }, (_, i) => ({ largestKey: key(i * 100 + 99), bytes }));
   const output = new OutputCuts(below, bytesMax);

@@ -5,8 +5,8 @@ import type { BelowTable } from "./compaction-plan.ts";
 const KEYS_PER_LOOK = 16;
 
 /**
- * Decides where a merge should end a table early because it overlaps too much of the level below its output. All of
- * that would be rewritten when the table is merged down.
+ * Decides where a merge should end a table early because it overlaps too much of the level below its output.
+ * All of that would be rewritten when the table is merged down.
  */
 export class OutputCuts {
   readonly #below: readonly BelowTable[];

@@ -18,8 +18,9 @@ export interface SortedRunOptions {
 }
 
 /**
- * Writes sorted entries and range tombstones as a sorted run: tables that do not overlap. All versions of a key are
- * in one table. A range tombstone is cut where a table ends, so each part covers only keys of its own table.
+ * Writes sorted entries and range tombstones as a sorted run: tables that do not overlap. All versions of a
+ * key are in one table. A range tombstone is cut where a table ends, so each part covers only keys of its own
+ * table.
  */
 export class SortedRunWriter {
   readonly #fs: FileSystem;

@@ -1,8 +1,8 @@
 /**
- * Plans a requested compaction of a key range (RocksDB: `CompactRange`). Level by level, it moves each table of the
- * span into the next level until all data is in the deepest level that has any of the span; there it rewrites tables
- * with garbage. It sweeps each level once in key order, so it ends whatever is written meanwhile. A pure function of
- * the tables and the sweep's progress.
+ * Plans a requested compaction of a key range (RocksDB: `CompactRange`). Level by level, it moves each table
+ * of the span into the next level until all data is in the deepest level that has any of the span; there it
+ * rewrites tables with garbage. It sweeps each level once in key order, so it ends whatever is written
+ * meanwhile. A pure function of the tables and the sweep's progress.
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import type { KeySpan } from "../engine.ts";
@@ -62,7 +62,8 @@ export function nextSpanCompaction(
 }
 
 /**
- * The oldest table of level 0 in the span: moved if nothing overlaps it, else merged with the tables connected to it.
+ * The oldest table of level 0 in the span: moved if nothing overlaps it, else merged with the tables
+ * connected to it.
  */
 function level0Compaction(
   view: CompactionView,

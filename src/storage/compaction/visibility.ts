@@ -1,14 +1,15 @@
 /**
- * Decides which entries a flush or a compaction keeps. The snapshots divide the sequence numbers into stripes. A reader sees either all
- * versions in a stripe or none, and uses the newest one that it sees. So only the newest version of a key in each stripe is kept. For
- * example, a key has the versions 3, 5 and 9, and a snapshot reads at 6. The snapshot needs version 5, and other readers need 9, so 3 is
- * dropped.
+ * Decides which entries a flush or a compaction keeps. The snapshots divide the sequence numbers into
+ * stripes. A reader sees either all versions in a stripe or none, and uses the newest one that it sees. So
+ * only the newest version of a key in each stripe is kept. For example, a key has the versions 3, 5 and 9,
+ * and a snapshot reads at 6. The snapshot needs version 5, and other readers need 9, so 3 is dropped.
  *
- * - A range tombstone removes the older entries in its own stripe. Older stripes have readers that do not see the tombstone.
- * - A value that has expired at the store's time becomes a tombstone, because no reader is at an earlier time. It cannot simply be dropped,
- *   because it must still hide the values that it has overwritten.
- * - A tombstone, of a key or of a range, is removed only if it is in the oldest stripe and no deeper table can hold a key that it hides.
- *   Otherwise a deleted value would reappear.
+ * - A range tombstone removes the older entries in its own stripe. Older stripes have readers that do not see
+ *   the tombstone.
+ * - A value that has expired at the store's time becomes a tombstone, because no reader is at an earlier
+ *   time. It cannot simply be dropped, because it must still hide the values that it has overwritten.
+ * - A tombstone, of a key or of a range, is removed only if it is in the oldest stripe and no deeper table
+ *   can hold a key that it hides. Otherwise a deleted value would reappear.
  */
 
 import { copyBytes } from "../../lib/copy-bytes.ts";
@@ -65,8 +66,8 @@ export class Visibility {
   #isFirstOfKey = false;
 
   /**
-   * `now`: the store's time. `rangeTombstones`: those of all inputs. `deeper`: disjoint, sorted ranges in which
-   * tables below the output have keys; `undefined`: not known, so every tombstone is kept.
+   * `now`: the store's time. `rangeTombstones`: those of all inputs. `deeper`: disjoint, sorted ranges in
+   * which tables below the output have keys; `undefined`: not known, so every tombstone is kept.
    */
   constructor(
     stripes: Stripes,
@@ -85,7 +86,9 @@ export class Visibility {
     return this.#isFirstOfKey;
   }
 
-  /** Whether an entry must be kept. Call it for all entries in order. Turns an expired value into a tombstone. */
+  /**
+   * Whether an entry must be kept. Call it for all entries in order. Turns an expired value into a tombstone.
+   */
   keeps(entry: Entry): boolean {
     const { keyBytes, keyStart, keyEnd } = entry;
     const stripe = this.#stripes.of(entry.sequence);
@@ -137,7 +140,9 @@ export class Visibility {
     return this.#rangeTombstones.newestIn(this.#range, this.#stripes.top(stripe));
   }
 
-  /** Whether a deeper table can hold the current key. Keys come in order, so the search only moves forward. */
+  /**
+   * Whether a deeper table can hold the current key. Keys come in order, so the search only moves forward.
+   */
   #isDeeper(): boolean {
     const deeper = this.#deeper!;
     const key = this.#key.subarray(0, this.#keyLength);

@@ -1,6 +1,6 @@
 /**
- * The names of the files in a store's directory. All kinds share one sequence of numbers, and a number is never used
- * twice.
+ * The names of the files in a store's directory. All kinds share one sequence of numbers, and a number is
+ * never used twice.
  */
 export type FileKind = "table" | "wal" | "manifest";
 

@@ -1,6 +1,6 @@
 /**
- * Removes files on the background thread: removing some megabytes takes the file system milliseconds, or tens of them
- * when the disk is busy.
+ * Removes files on the background thread: removing some megabytes takes the file system milliseconds, or tens
+ * of them when the disk is busy.
  */
 import type { Background, FileSystem, Log } from "../../env/env.ts";
 import { messageOf } from "../storage-error.ts";
@@ -32,7 +32,10 @@ export class FileRemovals {
     this.#log = log;
   }
 
-  /** Queues a file for removal. If that fails, or after `close`, the file stays until the store is opened again. */
+  /**
+   * Queues a file for removal. If that fails, or after `close`, the file stays until the store is opened
+   * again.
+   */
   remove(path: string): void {
     if (this.#closed) return;
     this.#waiting.push(path);
@@ -45,8 +48,8 @@ export class FileRemovals {
   }
 
   /**
-   * Removes what is queued, then ignores further calls. Iterators may outlive a store, and when they release their
-   * files, the directory may belong to another store.
+   * Removes what is queued, then ignores further calls. Iterators may outlive a store, and when they release
+   * their files, the directory may belong to another store.
    */
   close(): Promise<void> {
     this.#closed = true;

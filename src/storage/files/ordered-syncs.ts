@@ -3,9 +3,10 @@ import type { FileSystem } from "../../env/env.ts";
 /**
  * Wraps `fs` so that syncs of one directory are ordered: one at a time, and none after a failed one.
  *
- * Several parts of a store create, rename and remove files in its directory, and each syncs it for its own names. A
- * failed sync may have lost all of these names, and the next one would succeed without writing them. So a caller that
- * asks after a failure, or during the sync that fails, gets the error too. Calls during a sync share the next one.
+ * Several parts of a store create, rename and remove files in its directory, and each syncs it for its own
+ * names. A failed sync may have lost all of these names, and the next one would succeed without writing them.
+ * So a caller that asks after a failure, or during the sync that fails, gets the error too. Calls during a
+ * sync share the next one.
  */
 export function orderedSyncs(fs: FileSystem, directory: string): FileSystem {
   const syncs = new DirectorySyncs(fs, directory);

@@ -1,8 +1,8 @@
 import type { Entry } from "../entry.ts";
 
 /**
- * A position among the sorted entries of a block, a memtable, a table, a level, or all of them merged. LevelDB calls
- * this the internal iterator: it shows every version of a key, tombstones included.
+ * A position among the sorted entries of a block, a memtable, a table, a level, or all of them merged.
+ * LevelDB calls this the internal iterator: it shows every version of a key, tombstones included.
  */
 export interface Cursor {
   /** Whether the cursor is at an entry. `entry` is meaningful only then. */

@@ -1,10 +1,10 @@
 /**
- * Remembers where scans have found nothing but deleted and expired entries, so that the next scan skips them. Without
- * this, a reader that looks for the first key of a queue would step over everything that was ever taken from it, until
- * a compaction removes it.
+ * Remembers where scans have found nothing but deleted and expired entries, so that the next scan skips them.
+ * Without this, a reader that looks for the first key of a queue would step over everything that was ever
+ * taken from it, until a compaction removes it.
  *
- * A span says: a reader at `sequence` or later, and at the time `now` or later, finds no key in [start, end). A put
- * within the span cuts it. Spans are only in memory, and only the newest are kept.
+ * A span says: a reader at `sequence` or later, and at the time `now` or later, finds no key in [start, end).
+ * A put within the span cuts it. Spans are only in memory, and only the newest are kept.
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import { readU32 } from "../encoding.ts";
@@ -51,8 +51,8 @@ export class EmptySpans {
   }
 
   /**
-   * Adds what a reader has found, and joins it with the spans that it touches. Ignored if there were writes since the
-   * reader's sequence number: they may be in the span.
+   * Adds what a reader has found, and joins it with the spans that it touches. Ignored if there were writes
+   * since the reader's sequence number: they may be in the span.
    */
   add(found: EmptySpan): void {
     if (!this.accepts(found.sequence) || compareBytes(found.start, found.end) >= 0) return;
@@ -71,7 +71,10 @@ export class EmptySpans {
     this.#replace(others);
   }
 
-  /** Takes note of the `count` encoded operations in `bytes[at, ...)`, the last of which has the number `newest`. */
+  /**
+   * Takes note of the `count` encoded operations in `bytes[at, ...)`, the last of which has the number
+   * `newest`.
+   */
   written(bytes: Uint8Array, at: number, count: number, newest: number): void {
     this.#newest = newest;
     if (this.#spans.length === 0) return;

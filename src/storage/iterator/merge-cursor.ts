@@ -2,12 +2,12 @@ import { compareEntries, compareEntryKey, NO_ENTRY, SEQUENCE_MAX } from "../entr
 import type { Cursor } from "./cursor.ts";
 
 /**
- * Merges several cursors into one sorted sequence. The cursor at the first entry is the top; a binary heap holds the
- * other valid ones. Most entries of a store are in one large table or level, so most steps only compare the next
- * entry with the first of the heap.
+ * Merges several cursors into one sorted sequence. The cursor at the first entry is the top; a binary heap
+ * holds the other valid ones. Most entries of a store are in one large table or level, so most steps only
+ * compare the next entry with the first of the heap.
  *
- * An entry can come twice: from a memtable, and from the table that was just written from it. The iterators above
- * skip repeated keys.
+ * An entry can come twice: from a memtable, and from the table that was just written from it. The iterators
+ * above skip repeated keys.
  */
 export class MergeCursor implements Cursor {
   valid = false;

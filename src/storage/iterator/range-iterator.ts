@@ -42,8 +42,8 @@ const KEYS_PER_LOOK = 16;
 const KEYS_REMEMBERED_MIN = 64;
 
 /**
- * The state of a `RangeIterator`: not started, before the entry that `seek` found, at an entry, behind the last one,
- * or closed.
+ * The state of a `RangeIterator`: not started, before the entry that `seek` found, at an entry, behind the
+ * last one, or closed.
  */
 type Place = 0 | 1 | 2 | 3 | 4;
 const AT_START = 0;
@@ -65,8 +65,8 @@ export interface ReadView {
 }
 
 /**
- * The iterator that users see. It turns the merged entries into one value for each key: the newest version at the
- * reader's sequence number, unless that is a tombstone, expired, or covered by a range tombstone.
+ * The iterator that users see. It turns the merged entries into one value for each key: the newest version at
+ * the reader's sequence number, unless that is a tombstone, expired, or covered by a range tombstone.
  */
 export class RangeIterator implements EngineIterator {
   readonly #cursor: Cursor;
@@ -84,7 +84,10 @@ export class RangeIterator implements EngineIterator {
   #left: number;
   /** How many keys in a row a range tombstone has covered. */
   #covered = 0;
-  /** How many keys in a row do not exist, and how many of them this scan has stepped over since it last skipped. */
+  /**
+   * How many keys in a row do not exist, and how many of them this scan has stepped over since it last
+   * skipped.
+   */
   #gone = 0;
   #stepped = 0;
   /** Near the beginning of such a run: a key that does not exist. */
@@ -236,8 +239,8 @@ export class RangeIterator implements EngineIterator {
           if (seen) this.#takeValue();
           taken = seen;
         } else if (taken) {
-          // Newer versions follow that this reader can't see. The value's bytes are valid for one more move only, so
-          // copy them.
+          // Newer versions follow that this reader can't see. The value's bytes are valid for one more move
+          // only, so copy them.
           this.#keepValue();
           taken = false;
         }
@@ -324,8 +327,8 @@ export class RangeIterator implements EngineIterator {
   }
 
   /**
-   * The key that was taken last does not exist. In a long run of such keys, skips what earlier scans have seen. Returns
-   * true if the scan is interrupted.
+   * The key that was taken last does not exist. In a long run of such keys, skips what earlier scans have
+   * seen. Returns true if the scan is interrupted.
    */
   #passGone(): boolean {
     this.#stepped++;

@@ -9,7 +9,9 @@ export class Scan implements IterableIterator<KeyValue, undefined>, Disposable {
   #iterator: EngineIterator | undefined;
   #ended = false;
 
-  /** `open` makes the store's iterator. It is called with the first `next`, so an unused scan pins nothing. */
+  /**
+   * `open` makes the store's iterator. It is called with the first `next`, so an unused scan pins nothing.
+   */
   constructor(open: () => EngineIterator) {
     this.#open = open;
   }

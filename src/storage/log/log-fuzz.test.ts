@@ -1,6 +1,6 @@
 /**
- * Reads random and mutated bytes as a log, a manifest and `CURRENT`, also with valid checksums. Each must be read or
- * refused as damage, without using more memory than the file's length.
+ * Reads random and mutated bytes as a log, a manifest and `CURRENT`, also with valid checksums. Each must be
+ * read or refused as damage, without using more memory than the file's length.
  */
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../../test/support/inline-background.ts";

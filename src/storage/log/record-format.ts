@@ -6,12 +6,12 @@
  *     header = 8 bytes magic, u32 format version, u32 zero, u64 number, u64 mark, u64 checksum of the 32 bytes before
  *     record = u64 checksum, u32 header checksum, u32 payload length, u32 position, u32 durable, u8 type, payload
  *
- * A record has its own position in the file, and the offset up to which the file was durable when it was written.
- * That tells a torn tail from damage (see `RecordReader`).
+ * A record has its own position in the file, and the offset up to which the file was durable when it was
+ * written. That tells a torn tail from damage (see `RecordReader`).
  *
- * The file's number is the seed of its checksums. A reused file still has old records behind the new ones, even at
- * valid positions, but their checksums have another seed. The record header has its own checksum, so that a length is
- * verified before it is used, and other bytes are told from a record by their first ones.
+ * The file's number is the seed of its checksums. A reused file still has old records behind the new ones,
+ * even at valid positions, but their checksums have another seed. The record header has its own checksum, so
+ * that a length is verified before it is used, and other bytes are told from a record by their first ones.
  */
 import { assert } from "../../lib/assert.ts";
 import { xxh32Of, xxh64 } from "../../lib/hash.ts";

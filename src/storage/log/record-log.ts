@@ -1,16 +1,16 @@
 /**
- * A record log: an append-only file of checksummed records. The write-ahead log, the manifest and the Raft log use
- * it. This file writes them, `record-reader.ts` reads them, and `record-format.ts` has the format.
+ * A record log: an append-only file of checksummed records. The write-ahead log, the manifest and the Raft
+ * log use it. This file writes them, `record-reader.ts` reads them, and `record-format.ts` has the format.
  *
- * **Writing.** The caller fills a buffer with one or more records, calls `seal` for each, and `write` once for all.
- * `sync` makes everything written so far durable. A write that fails is cut off again, so that no part of it can
- * reappear later.
+ * **Writing.** The caller fills a buffer with one or more records, calls `seal` for each, and `write` once
+ * for all. `sync` makes everything written so far durable. A write that fails is cut off again, so that no
+ * part of it can reappear later.
  *
- * **Faults.** After a failed sync the kernel takes the data for written, so a second sync would succeed without
- * writing it. The first failure is therefore final (`FAILED`).
+ * **Faults.** After a failed sync the kernel takes the data for written, so a second sync would succeed
+ * without writing it. The first failure is therefore final (`FAILED`).
  *
- * **Not here.** Records have no meaning at this level. There is no compression, and a record is never split over two
- * files: the owner of the log starts a new file when one is full.
+ * **Not here.** Records have no meaning at this level. There is no compression, and a record is never split
+ * over two files: the owner of the log starts a new file when one is full.
  */
 import type { FileHandle, FileSystem } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
@@ -38,8 +38,8 @@ export interface NewRecordLog {
 }
 
 /**
- * Appends records to a new file. One caller at a time: each `write` or `sync` must end before the next begins. A
- * `syncAhead` may run meanwhile.
+ * Appends records to a new file. One caller at a time: each `write` or `sync` must end before the next
+ * begins. A `syncAhead` may run meanwhile.
  */
 export class RecordLogWriter {
   readonly #handle: FileHandle;
@@ -63,13 +63,13 @@ export class RecordLogWriter {
   }
 
   /**
-   * Creates the file, or overwrites the spare one, and makes it durable with its directory entry. Throws `FileError`
-   * (then neither the file nor the spare exists) or `FAILED` if a sync failed.
+   * Creates the file, or overwrites the spare one, and makes it durable with its directory entry. Throws
+   * `FileError` (then neither the file nor the spare exists) or `FAILED` if a sync failed.
    */
   static async create(fs: FileSystem, file: NewRecordLog): Promise<RecordLogWriter> {
     const { directory, path, magic, number, spare } = file;
-    // The rename that made this file a spare must be durable, so that the new content never appears under the old
-    // name.
+    // The rename that made this file a spare must be durable, so that the new content never appears under the
+    // old name.
     if (spare !== undefined) await syncOrFail(fs.syncDirectory(directory), directory);
     let name = spare ?? path;
     const handle = openNew(fs, name, spare !== undefined);
@@ -120,8 +120,8 @@ export class RecordLogWriter {
   }
 
   /**
-   * Writes the sealed records in `bytes[0, end)` with one call. If that fails, the file is cut back to its earlier
-   * length, so that no part of a refused write can reappear later.
+   * Writes the sealed records in `bytes[0, end)` with one call. If that fails, the file is cut back to its
+   * earlier length, so that no part of a refused write can reappear later.
    */
   write(bytes: Uint8Array, end: number): void {
     assert(this.#size + end <= LOG_FILE_BYTES_MAX, `${this.path}: ${this.#size + end} bytes are too many`);
@@ -135,8 +135,8 @@ export class RecordLogWriter {
   }
 
   /**
-   * Fills in the header of the record in `bytes[start, end)`. `write` must write it together with all of `bytes`
-   * before it.
+   * Fills in the header of the record in `bytes[start, end)`. `write` must write it together with all of
+   * `bytes` before it.
    */
   seal(bytes: Uint8Array, start: number, end: number, type: number): void {
     sealRecord(bytes, start, end, type, this.#size + start, this.#durable, this.#salt);
@@ -150,8 +150,8 @@ export class RecordLogWriter {
   }
 
   /**
-   * Syncs what is written so far while writing continues, so that the next `sync` has less to do. If this fails, the
-   * next `sync` fails too. Returns `undefined` if one is already running.
+   * Syncs what is written so far while writing continues, so that the next `sync` has less to do. If this
+   * fails, the next `sync` fails too. Returns `undefined` if one is already running.
    */
   syncAhead(): Promise<void> | undefined {
     if (this.#syncingAhead !== undefined) return undefined;
@@ -183,7 +183,9 @@ export class RecordLogWriter {
   }
 }
 
-/** Creates a file, or opens a spare one. A spare that can't be opened is removed: its user has forgotten it. */
+/**
+ * Creates a file, or opens a spare one. A spare that can't be opened is removed: its user has forgotten it.
+ */
 export function openNew(fs: FileSystem, name: string, isSpare: boolean): FileHandle {
   if (!isSpare) return fs.open(name, "create");
   try {
@@ -195,8 +197,8 @@ export function openNew(fs: FileSystem, name: string, isSpare: boolean): FileHan
 }
 
 /**
- * Waits for a sync. After a failed one the kernel marks the pages clean, so a second sync would succeed without
- * writing them. The error is therefore `FAILED`, and there is no second try.
+ * Waits for a sync. After a failed one the kernel marks the pages clean, so a second sync would succeed
+ * without writing them. The error is therefore `FAILED`, and there is no second try.
  */
 export async function syncOrFail(sync: Promise<void>, path: string): Promise<void> {
   try {
@@ -207,7 +209,10 @@ export async function syncOrFail(sync: Promise<void>, path: string): Promise<voi
   }
 }
 
-/** Removes the leftovers of a failed attempt. An error here is ignored, since the caller reports the first one. */
+/**
+ * Removes the leftovers of a failed attempt. An error here is ignored, since the caller reports the first
+ * one.
+ */
 export function removeQuietly(fs: FileSystem, path: string): void {
   try {
     fs.remove(path);
@@ -219,8 +224,9 @@ export function removeQuietly(fs: FileSystem, path: string): void {
 const REWRITE_BYTES = 1024 * 1024;
 
 /**
- * Cuts the file at `end`, and makes the rest durable. Bytes from `durableOffset` on may exist only in the page cache,
- * and after a failed sync the system takes them for written. So they are written again. Throws `FileError`.
+ * Cuts the file at `end`, and makes the rest durable. Bytes from `durableOffset` on may exist only in the
+ * page cache, and after a failed sync the system takes them for written. So they are written again. Throws
+ * `FileError`.
  */
 export function settleTail(handle: FileHandle, durableOffset: number, end: number): void {
   if (end < handle.size()) handle.truncate(end);

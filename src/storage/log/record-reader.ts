@@ -3,13 +3,14 @@
  *
  * Reading ends at the first invalid record. That is either a torn tail or damage:
  *
- * - A torn tail is the end of a write that never became durable. Anything may be behind it, even records from before
- *   the file was reused.
- * - Damage means that a record was durable and is now invalid. Then nothing may be cut, because acknowledged data
- *   would be lost.
+ * - A torn tail is the end of a write that never became durable. Anything may be behind it, even records from
+ *   before the file was reused.
+ * - Damage means that a record was durable and is now invalid. Then nothing may be cut, because acknowledged
+ *   data would be lost.
  *
- * Unsynced blocks reach the disk in any order, so valid records further on prove nothing by themselves. But a later
- * record may say that the invalid one was already durable when it was written. Such a record is a witness of damage.
+ * Unsynced blocks reach the disk in any order, so valid records further on prove nothing by themselves. But a
+ * later record may say that the invalid one was already durable when it was written. Such a record is a
+ * witness of damage.
  */
 import type { FileHandle, FileSystem } from "../../env/env.ts";
 import { readU32 } from "../encoding.ts";
@@ -49,8 +50,8 @@ export class RecordReader {
   start = 0;
   end = 0;
   /**
-   * File offset where the valid records read so far end; 0 if the header is incomplete. To read on behind damage, set
-   * it to the offset of the next record.
+   * File offset where the valid records read so far end; 0 if the header is incomplete. To read on behind
+   * damage, set it to the offset of the next record.
    */
   tail: number;
   /** The last record says that everything before this offset was durable when it was written. */
@@ -68,8 +69,8 @@ export class RecordReader {
   #filled = 0;
 
   /**
-   * Opens the file with this number. Throws `FileError`, `NEWER`, and the error of `damaged` for a complete header
-   * that does not belong to this file: that can't be a torn tail.
+   * Opens the file with this number. Throws `FileError`, `NEWER`, and the error of `damaged` for a complete
+   * header that does not belong to this file: that can't be a torn tail.
    */
   constructor(fs: FileSystem, path: string, magic: string, number: number, damaged: Damaged = corrupt) {
     this.path = path;
@@ -128,7 +129,10 @@ export class RecordReader {
     this.#size = size;
   }
 
-  /** Moves to the next record. Returns false if there is no valid one; `fault` says why, unless the file ends there. */
+  /**
+   * Moves to the next record. Returns false if there is no valid one; `fault` says why, unless the file ends
+   * there.
+   */
   next(): boolean {
     if (this.headerFault !== undefined && this.tail === 0) {
       this.fault = this.headerFault;
@@ -162,12 +166,17 @@ export class RecordReader {
     );
   }
 
-  /** After the last record: throws the error for a file that should continue there. `why` says how that is known. */
+  /**
+   * After the last record: throws the error for a file that should continue there. `why` says how that is
+   * known.
+   */
   refuse(why: string): never {
     throw this.#damaged(this.path, this.tail, `${this.fault ?? "the file ends there"}; ${why}`);
   }
 
-  /** The offset of the first valid record behind `from` that says that more than `above` bytes were durable. */
+  /**
+   * The offset of the first valid record behind `from` that says that more than `above` bytes were durable.
+   */
   findWitness(from: number, above: number): number | undefined {
     let next = from + 1;
     while (next + RECORD_HEADER_BYTES <= this.#size) {

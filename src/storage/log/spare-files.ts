@@ -1,10 +1,10 @@
 /**
- * Spare files: log files that are allocated ahead, or reused. Syncing an overwritten file takes about two thirds of
- * the time of a growing one, because the file system has no metadata to write. A spare is an old log file, or is
- * filled with zeros in the background.
+ * Spare files: log files that are allocated ahead, or reused. Syncing an overwritten file takes about two
+ * thirds of the time of a growing one, because the file system has no metadata to write. A spare is an old
+ * log file, or is filled with zeros in the background.
  *
- * The content of a spare is meaningless. The next process removes all spares, because after a crash a spare's name
- * may belong to a file that has become part of the log.
+ * The content of a spare is meaningless. The next process removes all spares, because after a crash a spare's
+ * name may belong to a file that has become part of the log.
  */
 import type { Env, FileSystem } from "../../env/env.ts";
 import { TEMPORARY_SUFFIX } from "../files/file-names.ts";
@@ -20,8 +20,8 @@ export interface AllocateArgument {
 }
 
 /**
- * Makes `path` a durable file of `bytes` zeros, in slices that leave the disk to others in between. If that fails, the
- * file is removed: the log itself needs the last free space.
+ * Makes `path` a durable file of `bytes` zeros, in slices that leave the disk to others in between. If that
+ * fails, the file is removed: the log itself needs the last free space.
  */
 export async function allocateFile(
   fs: FileSystem,
@@ -55,7 +55,10 @@ export interface SpareOptions {
 
 const NAME = new RegExp(`^spare-\\d+\\${TEMPORARY_SUFFIX}$`);
 
-/** A temporary name for a file that will replace another one. The next start removes it if the process ends before. */
+/**
+ * A temporary name for a file that will replace another one. The next start removes it if the process ends
+ * before.
+ */
 export function unfinishedPath(directory: string): string {
   return `${directory}/spare-0${TEMPORARY_SUFFIX}`;
 }
@@ -92,8 +95,8 @@ export class SpareFiles {
   }
 
   /**
-   * Makes a spare in the background, if there is none. `part` is the current log file. The log works without spares,
-   * so a failure is ignored until the next log file.
+   * Makes a spare in the background, if there is none. `part` is the current log file. The log works without
+   * spares, so a failure is ignored until the next log file.
    */
   want(part: number): void {
     const { fileBytes: bytes, max } = this.#options;
@@ -112,8 +115,8 @@ export class SpareFiles {
   }
 
   /**
-   * Takes over the file at `path`, which has `bytes` bytes, or removes it. If the removal fails, the next start does
-   * it.
+   * Takes over the file at `path`, which has `bytes` bytes, or removes it. If the removal fails, the next
+   * start does it.
    */
   offer(path: string, bytes: number): void {
     const count = this.#ready.length + (this.#making === undefined ? 0 : 1);
@@ -122,8 +125,8 @@ export class SpareFiles {
   }
 
   /**
-   * Takes a spare file; the caller renames it. `undefined` if there is none. Sync the directory before writing to the
-   * file: only then is its old name surely gone.
+   * Takes a spare file; the caller renames it. `undefined` if there is none. Sync the directory before
+   * writing to the file: only then is its old name surely gone.
    */
   take(): string | undefined {
     return this.#ready.pop()?.path;

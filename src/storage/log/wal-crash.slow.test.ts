@@ -1,7 +1,7 @@
 /**
- * Cuts the power at every disk operation of random runs of the log, again during recovery, and again in the work that
- * follows, while log files are reused, allocated ahead and removed. Recovery must always return everything that was
- * promised, and a prefix of what was written.
+ * Cuts the power at every disk operation of random runs of the log, again during recovery, and again in the
+ * work that follows, while log files are reused, allocated ahead and removed. Recovery must always return
+ * everything that was promised, and a prefix of what was written.
  */
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../../test/support/inline-background.ts";

@@ -1,11 +1,11 @@
 /**
- * The files of the write-ahead log: the current one, the next one, and old ones with records that are not in tables
- * yet. An old file becomes a spare once all its records are in tables.
+ * The files of the write-ahead log: the current one, the next one, and old ones with records that are not in
+ * tables yet. An old file becomes a spare once all its records are in tables.
  *
- * The next file is prepared while the current one fills. It already has its durable name, and mark 0 says that it has
- * not begun. The current file is synced piece by piece as it grows, so that little is left to sync at its end. When
- * it is full and durable, the next file's mark is set to the next record's number. A begun file therefore proves that
- * the one before is complete, and says where the log continues.
+ * The next file is prepared while the current one fills. It already has its durable name, and mark 0 says
+ * that it has not begun. The current file is synced piece by piece as it grows, so that little is left to
+ * sync at its end. When it is full and durable, the next file's mark is set to the next record's number. A
+ * begun file therefore proves that the one before is complete, and says where the log continues.
  */
 import type { Env } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
@@ -39,8 +39,8 @@ const SPARE_FROM = 1 / 32;
 /** Once this part of a file is written, the next one is prepared. */
 const NEXT_FROM = 1 / 2;
 /**
- * Once this part of a file is unsynced, a background sync starts. Otherwise a file of unsynced writes would be synced
- * all at once at its end, and every writer would wait.
+ * Once this part of a file is unsynced, a background sync starts. Otherwise a file of unsynced writes would
+ * be synced all at once at its end, and every writer would wait.
  */
 const SYNC_AHEAD_FROM = 1 / 8;
 
@@ -97,8 +97,8 @@ export class WalFiles {
   }
 
   /**
-   * Syncs the current file and begins the next one, with the record after `lastRecord`. Returns the current one if no
-   * more files can be opened. Throws as `RecordLogWriter.create` does.
+   * Syncs the current file and begins the next one, with the record after `lastRecord`. Returns the current
+   * one if no more files can be opened. Throws as `RecordLogWriter.create` does.
    */
   async begin(lastRecord: number): Promise<RecordLogWriter> {
     const old = this.#current;
@@ -158,7 +158,9 @@ export class WalFiles {
     this.#spares.drop();
   }
 
-  /** Closes the files, after `last` has written the end of the log. Removes the prepared file and the spares. */
+  /**
+   * Closes the files, after `last` has written the end of the log. Removes the prepared file and the spares.
+   */
   async close(last: (log: RecordLogWriter) => Promise<void>): Promise<void> {
     await this.#preparing;
     const log = this.#current;
@@ -187,7 +189,8 @@ export class WalFiles {
     try {
       this.#next = await this.#create(0);
     } catch (error) {
-      // A full disk may have space again when the file is needed. If not, the writer that needs it gets the error.
+      // A full disk may have space again when the file is needed. If not, the writer that needs it gets the
+      // error.
       if (!isShortage(error)) this.#failed(error);
     } finally {
       this.#preparing = undefined;

@@ -1,7 +1,7 @@
 /**
- * Reads the log files when the store opens (`docs/internals/formats/wal.md` is the reference). Every file is read twice, record
- * by record: first to check it, before anything is changed, then to apply its batches. Only one record at a time is
- * in memory.
+ * Reads the log files when the store opens (`docs/internals/formats/wal.md` is the reference). Every file is
+ * read twice, record by record: first to check it, before anything is changed, then to apply its batches.
+ * Only one record at a time is in memory.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { AssertionError } from "../../lib/assert.ts";
@@ -34,8 +34,8 @@ export interface WalSurvey extends RecoveredWal {
 }
 
 /**
- * Checks the log files `numbers` (ascending) without changing anything. Throws `CORRUPT` for damage, and for missing
- * records above `flushedRecord`.
+ * Checks the log files `numbers` (ascending) without changing anything. Throws `CORRUPT` for damage, and for
+ * missing records above `flushedRecord`.
  */
 export function surveyWal(
   fs: FileSystem,
@@ -97,7 +97,8 @@ export function surveyWal(
 }
 
 /**
- * Reads all records of a file. Returns the number of the last one, or one less than the number of its first would be.
+ * Reads all records of a file. Returns the number of the last one, or one less than the number of its first
+ * would be.
  */
 function surveyFile(reader: RecordReader): number {
   let lastRecord = reader.mark - 1;
@@ -126,8 +127,8 @@ function checkBatch(path: string, offset: number, bytes: Uint8Array, start: numb
 }
 
 /**
- * Makes the surveyed log durable, cutting a torn tail, and passes every batch above `flushedRecord` to `apply`, in
- * order. Throws `FileError`.
+ * Makes the surveyed log durable, cutting a torn tail, and passes every batch above `flushedRecord` to
+ * `apply`, in order. Throws `FileError`.
  */
 export async function replayWal(
   fs: FileSystem,

@@ -282,8 +282,8 @@ test("a log cut anywhere returns the complete records before the cut", async () 
     const { keys, recovered } = await recover(disk);
     expect(["a", "b+c", "d"].slice(0, keys.length)).toEqual(keys);
     seen.add(keys.join());
-    // The engine removes a file without a complete header. A second recovery, with a newer file behind, finds the
-    // rest intact.
+    // The engine removes a file without a complete header. A second recovery, with a newer file behind, finds
+    // the rest intact.
     if (recovered.files.length === 0) disk.remove("/d/000001.wal");
     const next = new Harness(disk, {}, recovered);
     await next.write("later");

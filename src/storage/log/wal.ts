@@ -1,17 +1,18 @@
 /**
- * The write-ahead log: makes batches durable before they are in a table (`docs/internals/formats/wal.md` is the reference).
+ * The write-ahead log: makes batches durable before they are in a table (`docs/internals/formats/wal.md` is
+ * the reference).
  *
- * **Group commit.** Batches that arrive in one turn of the event loop, or during a sync, share one write and one
- * fdatasync. A group is one record, so it is atomic. Its batches are applied in order once the record is written, and
- * also synced if one of its writers asked for that.
+ * **Group commit.** Batches that arrive in one turn of the event loop, or during a sync, share one write and
+ * one fdatasync. A group is one record, so it is atomic. Its batches are applied in order once the record is
+ * written, and also synced if one of its writers asked for that.
  *
- * **Unsynced groups** are written at the end of the current microtasks, so that a writer that awaits each write does
- * not wait for a turn of the event loop every time. After some groups one turn passes, so that other work is not
- * starved. Unlogged batches are in groups of their own, and are applied in call order.
+ * **Unsynced groups** are written at the end of the current microtasks, so that a writer that awaits each
+ * write does not wait for a turn of the event loop every time. After some groups one turn passes, so that
+ * other work is not starved. Unlogged batches are in groups of their own, and are applied in call order.
  *
- * **Recovery.** Records are numbered without gaps. The manifest says up to which number they are in tables; the rest
- * is replayed when the store opens. A new file begins only when the old one is durable, so only the last file can
- * have a torn tail.
+ * **Recovery.** Records are numbered without gaps. The manifest says up to which number they are in tables;
+ * the rest is replayed when the store opens. A new file begins only when the old one is durable, so only the
+ * last file can have a torn tail.
  */
 import type { Env } from "../../env/env.ts";
 import { GrowingBytes } from "../encoding.ts";
@@ -31,8 +32,8 @@ export interface WalHost {
   /** Settles when the next group may be written; `undefined`: now. */
   ready(): Promise<void> | undefined;
   /**
-   * Called when a write failed; returns the error for its writers. After a permanent fault the log is not written
-   * again.
+   * Called when a write failed; returns the error for its writers. After a permanent fault the log is not
+   * written again.
    */
   failed(error: unknown): Error;
 }
@@ -132,9 +133,9 @@ export class Wal {
   }
 
   /**
-   * Logs a batch and applies it. Resolves when it is visible and, with `sync`, durable. Copies the batch before it
-   * returns. Rejects with the error of `WalHost.failed`. A batch that was refused on a full disk leaves nothing
-   * behind. Without `logged`, the batch is only applied, after all earlier ones.
+   * Logs a batch and applies it. Resolves when it is visible and, with `sync`, durable. Copies the batch
+   * before it returns. Rejects with the error of `WalHost.failed`. A batch that was refused on a full disk
+   * leaves nothing behind. Without `logged`, the batch is only applied, after all earlier ones.
    */
   write(batch: EncodedBatch, sync: boolean, logged = true): Promise<void> {
     if (batch.count === 0) return Promise.resolve();

@@ -10,15 +10,18 @@ export interface Flushed {
 
 /** What the catalog needs of the engine. */
 export interface CatalogHost {
-  /** The disk is full: resolves when the write should be tried again, rejects with `error` if the store is closing. */
+  /**
+   * The disk is full: resolves when the write should be tried again, rejects with `error` if the store is
+   * closing.
+   */
   retryAfter(error: unknown): Promise<void>;
   /** Throws if the engine has failed: then nothing more is written. */
   checkAlive(): void;
 }
 
 /**
- * The set of tables, in the manifest on disk and in the levels that readers use (LevelDB: `VersionSet`). It also
- * gives out file numbers. Changes are made one at a time, and each is durable before it is visible.
+ * The set of tables, in the manifest on disk and in the levels that readers use (LevelDB: `VersionSet`). It
+ * also gives out file numbers. Changes are made one at a time, and each is durable before it is visible.
  */
 export class Catalog {
   readonly #manifest: ManifestWriter;
@@ -30,8 +33,8 @@ export class Catalog {
   /** The latest change; the next one waits for it. */
   #lastChange: Promise<void> = Promise.resolve();
   /**
-   * A fault is final, and the next change starts before the engine learns of it. After a failed switch `CURRENT` may name
-   * either manifest, so an edit of the old one could remove tables that the new one needs.
+   * A fault is final, and the next change starts before the engine learns of it. After a failed switch
+   * `CURRENT` may name either manifest, so an edit of the old one could remove tables that the new one needs.
    */
   #failure: { readonly error: unknown } | undefined;
 
@@ -68,8 +71,8 @@ export class Catalog {
   }
 
   /**
-   * Makes a change of the tables durable, then visible; `flushed` says how far the tables reach now. While the disk
-   * is full it waits. Rejects with `FAILED` after a failed sync, as do all later changes.
+   * Makes a change of the tables durable, then visible; `flushed` says how far the tables reach now. While
+   * the disk is full it waits. Rejects with `FAILED` after a failed sync, as do all later changes.
    */
   change(added: readonly TableMeta[], removed: readonly number[], flushed?: Flushed): Promise<void> {
     const change = this.#lastChange.then(() => this.#change(added, removed, flushed));

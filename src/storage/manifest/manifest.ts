@@ -1,16 +1,16 @@
 /**
- * The manifest says which tables make up the store. It is a log of edits (LevelDB: `MANIFEST`, `VersionEdit`);
- * `docs/internals/formats/manifest.md` is the reference.
+ * The manifest says which tables make up the store. It is a log of edits (LevelDB: `MANIFEST`,
+ * `VersionEdit`); `docs/internals/formats/manifest.md` is the reference.
  *
- * **Changes.** Each change of the set of tables is one record: tables added, tables removed, and how far the tables
- * reach. An edit is synced before anything relies on it, so a crash leaves the old set or the new one.
+ * **Changes.** Each change of the set of tables is one record: tables added, tables removed, and how far the
+ * tables reach. An edit is synced before anything relies on it, so a crash leaves the old set or the new one.
  *
- * **A new manifest.** The first record holds the whole state. The file `CURRENT` names the manifest in use; a rename
- * of `CURRENT` switches to a new one. That happens whenever the manifest has grown long, and when the store opens, so
- * that a torn tail is never appended to and no file number is used twice.
+ * **A new manifest.** The first record holds the whole state. The file `CURRENT` names the manifest in use; a
+ * rename of `CURRENT` switches to a new one. That happens whenever the manifest has grown long, and when the
+ * store opens, so that a torn tail is never appended to and no file number is used twice.
  *
- * **Not here.** The manifest has only the tables' metadata, no entries. It does not decide when tables change: see
- * `catalog.ts` for the order of changes, and `recovery.ts` for what happens at the start.
+ * **Not here.** The manifest has only the tables' metadata, no entries. It does not decide when tables
+ * change: see `catalog.ts` for the order of changes, and `recovery.ts` for what happens at the start.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
@@ -42,7 +42,8 @@ export interface TableMeta {
   readonly expiring: number;
   readonly latestExpiry: number;
   /**
-   * Number of entries that are older versions of the key before them, kept for a snapshot when the table was written.
+   * Number of entries that are older versions of the key before them, kept for a snapshot when the table was
+   * written.
    */
   readonly overwritten: number;
   readonly largestSequence: number;
@@ -114,7 +115,10 @@ export function readManifest(fs: FileSystem, directory: string): ManifestState |
   }
 }
 
-/** The file name in `CURRENT`, if that file exists; `undefined` without `CURRENT`. Throws `CORRUPT` or `FileError`. */
+/**
+ * The file name in `CURRENT`, if that file exists; `undefined` without `CURRENT`. Throws `CORRUPT` or
+ * `FileError`.
+ */
 function currentManifest(fs: FileSystem, directory: string): string | undefined {
   const currentPath = `${directory}/${CURRENT}`;
   if (!fs.exists(currentPath)) return undefined;
@@ -151,8 +155,9 @@ function readEdits(reader: RecordReader): ManifestState {
 }
 
 /**
- * Makes the current manifest durable as it reads now, if there is one. After a failed sync the system takes its
- * unsynced bytes for written. So they are written again, in place, which needs no space. Throws `FileError`.
+ * Makes the current manifest durable as it reads now, if there is one. After a failed sync the system takes
+ * its unsynced bytes for written. So they are written again, in place, which needs no space. Throws
+ * `FileError`.
  */
 export function makeManifestDurable(fs: FileSystem, directory: string): void {
   const name = currentManifest(fs, directory);
@@ -176,8 +181,8 @@ export class ManifestWriter {
   #log: RecordLogWriter;
   #mustBeReplaced = false;
   /**
-   * A later record shows that the last edit was complete, so damage to it would be noticed. A new manifest has only
-   * one edit, and is damaged without it.
+   * A later record shows that the last edit was complete, so damage to it would be noticed. A new manifest
+   * has only one edit, and is damaged without it.
    */
   #isLastEditConfirmed = true;
 
@@ -209,9 +214,9 @@ export class ManifestWriter {
   }
 
   /**
-   * Appends an edit and makes it durable, with the directory entries of the tables that it adds. Throws `FileError`
-   * if it could not be written: then it does not count. It is unknown how much of it is on the disk, so call
-   * `replace` before the next try. Throws `FAILED` if a sync failed, which is final.
+   * Appends an edit and makes it durable, with the directory entries of the tables that it adds. Throws
+   * `FileError` if it could not be written: then it does not count. It is unknown how much of it is on the
+   * disk, so call `replace` before the next try. Throws `FAILED` if a sync failed, which is final.
    */
   async append(edit: VersionEdit): Promise<void> {
     assert(!this.#mustBeReplaced, `${this.#log.path}: an edit after one that failed`);
@@ -225,8 +230,8 @@ export class ManifestWriter {
   }
 
   /**
-   * Appends an empty edit before `close`, which shows that the last edit was complete. Without it, damage to the last
-   * edit looks like an unfinished write. Throws as `append` does; earlier edits stay durable.
+   * Appends an empty edit before `close`, which shows that the last edit was complete. Without it, damage to
+   * the last edit looks like an unfinished write. Throws as `append` does; earlier edits stay durable.
    */
   async confirmLastEdit(state: ManifestState): Promise<void> {
     if (this.#isLastEditConfirmed || this.#mustBeReplaced) return;
@@ -235,8 +240,8 @@ export class ManifestWriter {
   }
 
   /**
-   * Switches to a new manifest that holds `state`, and removes the old one. Throws `FileError` (the old one still
-   * counts then) or `FAILED`.
+   * Switches to a new manifest that holds `state`, and removes the old one. Throws `FileError` (the old one
+   * still counts then) or `FAILED`.
    */
   async replace(number: number, state: ManifestState): Promise<void> {
     const log = await createManifest(this.#fs, this.#directory, number, state);
@@ -369,7 +374,10 @@ export function decodeEdit(bytes: Uint8Array, path: string, offset: number): Ver
   return { ...head, added, removed };
 }
 
-/** The content of `CURRENT`: the manifest's name, a space, the XXH64 of the name as 16 hex digits, a line feed. */
+/**
+ * The content of `CURRENT`: the manifest's name, a space, the XXH64 of the name as 16 hex digits, a line
+ * feed.
+ */
 export function encodeCurrent(name: string): Uint8Array {
   const checksum = xxh64(new TextEncoder().encode(name)).toString(16).padStart(16, "0");
   return new TextEncoder().encode(`${name} ${checksum}\n`);

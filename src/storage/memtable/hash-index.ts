@@ -8,14 +8,17 @@ const KEY_OFFSET = 2;
 const KEY_LENGTH = 3;
 
 /**
- * Finds the newest entry of a key: a hash table with open addressing. The slot is chosen by the upper bits of the hash, so
- * growing reads the old slots and writes the new ones sequentially. The table never shrinks.
+ * Finds the newest entry of a key: a hash table with open addressing. The slot is chosen by the upper bits of
+ * the hash, so growing reads the old slots and writes the new ones sequentially. The table never shrinks.
  *
- * A slot says where the key is, so a lookup of the newest entry does not read the node. In a large memtable each place that
- * a lookup reads is a miss of the processor's cache, 100 to 200 ns, and one has to wait for the other.
+ * A slot says where the key is, so a lookup of the newest entry does not read the node. In a large memtable
+ * each place that a lookup reads is a miss of the processor's cache, 100 to 200 ns, and one has to wait for
+ * the other.
  */
 export class HashIndex {
-  /** The number of slots is a power of two; at most five eighths are in use. A slot whose node is 0 is empty. */
+  /**
+   * The number of slots is a power of two; at most five eighths are in use. A slot whose node is 0 is empty.
+   */
   #slots = new Int32Array(SLOTS_MIN * SLOT_INTS);
   #shift = 32 - Math.log2(SLOTS_MIN);
   #used = 0;
@@ -32,8 +35,8 @@ export class HashIndex {
   }
 
   /**
-   * The position of the slot that holds `key[start, end)`, whose hash is `hash`, or of the free slot for it. The keys in the
-   * index are in `arena`.
+   * The position of the slot that holds `key[start, end)`, whose hash is `hash`, or of the free slot for it.
+   * The keys in the index are in `arena`.
    */
   slotOf(arena: Uint8Array, key: Uint8Array, start: number, end: number, hash: number): number {
     const slots = this.#slots;

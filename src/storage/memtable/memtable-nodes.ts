@@ -21,9 +21,9 @@ export const TOWER = 7;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * The two arrays of a memtable: the arena with the bytes of operations, and the nodes, which say where keys and
- * values are. Both are in shared memory. They are replaced when they grow, so do not keep a reference over an
- * insertion.
+ * The two arrays of a memtable: the arena with the bytes of operations, and the nodes, which say where keys
+ * and values are. Both are in shared memory. They are replaced when they grow, so do not keep a reference
+ * over an insertion.
  */
 export class MemtableNodes {
   nodes: Int32Array;

@@ -1,10 +1,11 @@
 /**
- * Reuses the memory of memtables. Otherwise a busy store would leave tens of megabytes of garbage every second, which
- * the garbage collectors of two threads would have to find, and the system to clear and hand out again page by page.
+ * Reuses the memory of memtables. Otherwise a busy store would leave tens of megabytes of garbage every
+ * second, which the garbage collectors of two threads would have to find, and the system to clear and hand
+ * out again page by page.
  *
- * Iterators that were opened before a flush may still read the flushed memtable. The pool does not track which ones
- * do: the memory waits until no iterator is open. If another memtable's memory is waiting already, that one is left
- * to the garbage collector.
+ * Iterators that were opened before a flush may still read the flushed memtable. The pool does not track
+ * which ones do: the memory waits until no iterator is open. If another memtable's memory is waiting already,
+ * that one is left to the garbage collector.
  */
 import { Memtable, type MemtableMemory } from "./memtable.ts";
 
@@ -26,7 +27,10 @@ export class MemtablePool {
     return new Memtable(this.#capacityBytes, memory);
   }
 
-  /** Takes the memory of a memtable that only iterators may still read. Values borrowed from it become invalid. */
+  /**
+   * Takes the memory of a memtable that only iterators may still read. Values borrowed from it become
+   * invalid.
+   */
   retire({ memory }: Memtable): void {
     // Memory that had to grow for a large batch is not kept.
     if (memory.data.arena.length > this.#capacityBytes) return;

@@ -1,22 +1,23 @@
 /**
  * The memtable: the newest entries, in memory, until they are written as a table of level 0.
  *
- * **Memory.** There is no object per entry. The encoded operations of a batch are copied as they are into one array,
- * the arena. A node, eight 32-bit integers in a second array, says where an entry's key and value are, its sequence
- * number, and which node has the key's previous version. Both arrays are in shared memory, so the background thread
- * reads a sealed memtable without a copy. Bytes never move, and a version that a snapshot or an iterator can see
- * never changes.
+ * **Memory.** There is no object per entry. The encoded operations of a batch are copied as they are into one
+ * array, the arena. A node, eight 32-bit integers in a second array, says where an entry's key and value are,
+ * its sequence number, and which node has the key's previous version. Both arrays are in shared memory, so
+ * the background thread reads a sealed memtable without a copy. Bytes never move, and a version that a
+ * snapshot or an iterator can see never changes.
  *
- * **Order.** A write adds its entries to a hash index, where `get` finds them. Entries are sorted only on demand: a
- * scan adds the new ones to a skip list (`skip-list.ts`) that later scans reuse, and the background thread sorts all
- * of them once.
+ * **Order.** A write adds its entries to a hash index, where `get` finds them. Entries are sorted only on
+ * demand: a scan adds the new ones to a skip list (`skip-list.ts`) that later scans reuse, and the background
+ * thread sorts all of them once.
  *
- * **Range tombstones** are few and kept apart, in sets of fragments (`fragmented-tombstones.ts`). Each set is at
- * least twice as large as the next; a new tombstone is a set of one, merged with the last sets until that is true
- * again. So an insertion is cheap, a lookup searches few sets, and a set that a reader has never changes.
+ * **Range tombstones** are few and kept apart, in sets of fragments (`fragmented-tombstones.ts`). Each set is
+ * at least twice as large as the next; a new tombstone is a set of one, merged with the last sets until that
+ * is true again. So an insertion is cheap, a lookup searches few sets, and a set that a reader has never
+ * changes.
  *
- * **Not here.** The memtable is not durable: the log is. It does not limit its own size (`sealIfFull` of the engine
- * does), and only one thread writes to it.
+ * **Not here.** The memtable is not durable: the log is. It does not limit its own size (`sealIfFull` of the
+ * engine does), and only one thread writes to it.
  */
 
 import { assert, broken } from "../../lib/assert.ts";
@@ -68,7 +69,10 @@ export interface SharedMemtable {
 /** The fields of a `FragmentedTombstones` that survive structured cloning. */
 type TombstoneFields = Pick<FragmentedTombstones, "starts" | "ends" | "sequences">;
 
-/** The memory of a memtable without its entries. Another memtable can reuse it when nothing reads this one any more. */
+/**
+ * The memory of a memtable without its entries. Another memtable can reuse it when nothing reads this one any
+ * more.
+ */
 export interface MemtableMemory {
   readonly data: MemtableNodes;
   readonly newest: HashIndex;
@@ -88,8 +92,9 @@ export class Memtable {
   #sorted: NodeOrder | undefined;
 
   /**
-   * `capacityBytes`: the initial size of the arena. Growing it later copies everything, while a generous size costs little, because the
-   * operating system allocates memory only as it is used. `memory`: reused from another memtable with the same capacity.
+   * `capacityBytes`: the initial size of the arena. Growing it later copies everything, while a generous size
+   * costs little, because the operating system allocates memory only as it is used. `memory`: reused from
+   * another memtable with the same capacity.
    */
   constructor(capacityBytes: number, memory = newMemory(capacityBytes)) {
     this.#data = memory.data;
@@ -156,9 +161,10 @@ export class Memtable {
   }
 
   /**
-   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on. The bytes are copied.
-   * `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at, or -1 if there is none. No reader can see an
-   * overwritten version above that number, so the new version reuses its node.
+   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on.
+   * The bytes are copied. `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at,
+   * or -1 if there is none. No reader can see an overwritten version above that number, so the new version
+   * reuses its node.
    */
   insert(
     bytes: Uint8Array,
@@ -206,9 +212,10 @@ export class Memtable {
   }
 
   /**
-   * The value of `key` at `sequence` and the time `now`; `null` if it is deleted or expired, `undefined` if the
-   * memtable has nothing for the key. A view of the arena, valid until another memtable reuses the memory. `hash`: the
-   * XXH32 of the key, which a reader of several memtables computes once. `attributes` receives those of the value.
+   * The value of `key` at `sequence` and the time `now`; `null` if it is deleted or expired, `undefined` if
+   * the memtable has nothing for the key. A view of the arena, valid until another memtable reuses the
+   * memory. `hash`: the XXH32 of the key, which a reader of several memtables computes once. `attributes`
+   * receives those of the value.
    */
   get(
     key: Uint8Array,
@@ -225,8 +232,8 @@ export class Memtable {
     const slot = this.#newest.slotOf(arena, key, 0, key.length, hash);
     let node = this.#newest.nodeIn(slot);
     let keyStart = this.#newest.keyOffsetIn(slot);
-    // A read of the latest state needs only the index, unless a range tombstone covers the key. Other reads must compare the sequence
-    // number in the node.
+    // A read of the latest state needs only the index, unless a range tombstone covers the key. Other reads
+    // must compare the sequence number in the node.
     if (node !== 0 && (sequence < SEQUENCE_MAX || coveringSequence !== 0)) {
       if (data.sequence(node) > sequence) node = this.#olderVersion(node, key, sequence);
       if (node !== 0 && data.sequence(node) < coveringSequence) return null;
@@ -243,7 +250,8 @@ export class Memtable {
   }
 
   /**
-   * For `trace`: the newest entry of `key`, and the sequence number of the newest range tombstone over it (0: none).
+   * For `trace`: the newest entry of `key`, and the sequence number of the newest range tombstone over it (0:
+   * none).
    */
   newest(key: Uint8Array): { readonly entry: Entry | undefined; readonly coveringSequence: number } {
     const coveringSequence = this.newestCovering(key, SEQUENCE_MAX);
@@ -255,7 +263,10 @@ export class Memtable {
     return { entry, coveringSequence };
   }
 
-  /** The sequence number of the newest range tombstone over `key` that is not above `sequence`; 0 if there is none. */
+  /**
+   * The sequence number of the newest range tombstone over `key` that is not above `sequence`; 0 if there is
+   * none.
+   */
   newestCovering(key: Uint8Array, sequence: number): number {
     let newest = 0;
     for (const set of this.#rangeTombstones) {
@@ -275,8 +286,8 @@ export class Memtable {
   }
 
   /**
-   * Examines about `most` entries, evenly spread over the memtable, and returns the keys of those that are deletions
-   * or have expired at `now`. Owned by the caller.
+   * Examines about `most` entries, evenly spread over the memtable, and returns the keys of those that are
+   * deletions or have expired at `now`. Owned by the caller.
    */
   sampleGarbage(most: number, now: number): { readonly keys: Uint8Array[]; readonly examined: number } {
     const data = this.#data;
@@ -296,7 +307,10 @@ export class Memtable {
     return { keys, examined };
   }
 
-  /** Adds a sample of the entries in [gte, lt) to `sum`, without those below `coveringSequence`. It needs no sorted order. */
+  /**
+   * Adds a sample of the entries in [gte, lt) to `sum`, without those below `coveringSequence`. It needs no
+   * sorted order.
+   */
   estimate(gte: Uint8Array, lt: Uint8Array, coveringSequence: number, sum: RangeEstimate): void {
     const samples = Math.min(this.#count, ESTIMATE_SAMPLES_MAX);
     const weight = this.#count / samples;
@@ -323,7 +337,10 @@ export class Memtable {
     }
   }
 
-  /** Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether none are left. */
+  /**
+   * Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether
+   * none are left.
+   */
   sortSome(countMax: number): boolean {
     this.#list.update(Math.min(this.#count, this.#list.linked + countMax));
     return this.#list.linked === this.#count;
@@ -351,8 +368,8 @@ export class Memtable {
   }
 
   #deleteRange(start: Uint8Array, end: Uint8Array, sequence: number, keepUpTo: number): void {
-    // As with entries: a tombstone is dropped if every reader that sees it also sees the newer one over the same
-    // keys.
+    // As with entries: a tombstone is dropped if every reader that sees it also sees the newer one over the
+    // same keys.
     const stillRead = (older: number): boolean => older <= keepUpTo;
     const sets = this.#rangeTombstones.slice();
     let set = new FragmentedTombstones([start], [end], [[sequence]]);

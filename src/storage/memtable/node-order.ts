@@ -100,10 +100,10 @@ export class NodeCursor implements Cursor {
     this.#to(this.#order.previous(this.#place));
   }
   /**
-   * Entries that are neighbours in order are scattered over the memory, and reading one waits for two misses of the
-   * processor's cache: its node, then its bytes. So this touches the bytes of the next entry, whose node the last call has
-   * touched, and the node behind it. The processor fetches them while the caller works on this entry.
-   * A scan of a store of which half is in the memtable takes a fifth less time.
+   * Entries that are neighbours in order are scattered over the memory, and reading one waits for two misses
+   * of the processor's cache: its node, then its bytes. So this touches the bytes of the next entry, whose
+   * node the last call has touched, and the node behind it. The processor fetches them while the caller works
+   * on this entry. A scan of a store of which half is in the memtable takes a fifth less time.
    */
   #touchNext(): void {
     const order = this.#order;

@@ -5,9 +5,10 @@ import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes } from "./memtable-nodes.ts"
 const SAMPLE_EVERY = 4;
 
 /**
- * Starting points for a search in the skip list: a sorted sample of its nodes, with four bytes of each key, behind
- * the prefix that all keys share. The sample takes some hundred kilobytes. In the skip list, every step reads two
- * places in tens of megabytes. Nodes that are added later are not sampled; searches stay correct without them.
+ * Starting points for a search in the skip list: a sorted sample of its nodes, with four bytes of each key,
+ * behind the prefix that all keys share. The sample takes some hundred kilobytes. In the skip list, every
+ * step reads two places in tens of megabytes. Nodes that are added later are not sampled; searches stay
+ * correct without them.
  */
 export class NodeSamples {
   #nodes = new Int32Array(0);

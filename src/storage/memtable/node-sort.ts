@@ -1,7 +1,7 @@
 /**
- * Sorts a memtable's nodes: a radix sort from the most significant digit, with very large digits. The first bytes in
- * which keys differ are packed into 64-bit numbers together with the node's position. Sorting numbers is much faster
- * than comparing keys. Nodes with equal numbers are sorted by the bytes that follow.
+ * Sorts a memtable's nodes: a radix sort from the most significant digit, with very large digits. The first
+ * bytes in which keys differ are packed into 64-bit numbers together with the node's position. Sorting
+ * numbers is much faster than comparing keys. Nodes with equal numbers are sorted by the bytes that follow.
  */
 import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes, NODE_INTS } from "./memtable-nodes.ts";
 
@@ -57,9 +57,9 @@ class NodeSort {
   }
 
   /**
-   * Packs the bytes behind the shared prefix of `list[start, end)`, and returns the prefix's length, which is at
-   * least `known`. What a few samples share, all keys are likely to share; so the keys, which are scattered in
-   * memory, are usually read only once.
+   * Packs the bytes behind the shared prefix of `list[start, end)`, and returns the prefix's length, which is
+   * at least `known`. What a few samples share, all keys are likely to share; so the keys, which are
+   * scattered in memory, are usually read only once.
    */
   #pack(start: number, end: number, known: number): number {
     const step = Math.max(1, Math.floor((end - start) / SAMPLES));
@@ -148,8 +148,8 @@ class NodeSort {
   }
 
   /**
-   * Moves the nodes whose keys have `length` bytes to the front, keeping the order otherwise. Returns where the
-   * others begin.
+   * Moves the nodes whose keys have `length` bytes to the front, keeping the order otherwise. Returns where
+   * the others begin.
    */
   #endingFirst(start: number, end: number, length: number): number {
     const { nodes } = this.#source;

@@ -1,10 +1,10 @@
 /**
- * A skip list over a memtable's nodes (Pugh, "Skip Lists: A Probabilistic Alternative to Balanced Trees", 1990), for
- * scans. New nodes are linked only when a scan needs them.
+ * A skip list over a memtable's nodes (Pugh, "Skip Lists: A Probabilistic Alternative to Balanced Trees",
+ * 1990), for scans. New nodes are linked only when a scan needs them.
  *
- * While a store is only written to, nothing is ever linked: finding the place of each entry used to be most of the
- * cost of a write, since entries are scattered over the memory. New nodes are sorted first, and then linked one after
- * the other, each starting at the place of the one before. That visits far fewer nodes.
+ * While a store is only written to, nothing is ever linked: finding the place of each entry used to be most
+ * of the cost of a write, since entries are scattered over the memory. New nodes are sorted first, and then
+ * linked one after the other, each starting at the place of the one before. That visits far fewer nodes.
  */
 import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes, NEXT, NODE_INTS, TOWER } from "./memtable-nodes.ts";
 import type { NodeOrder } from "./node-order.ts";
@@ -18,8 +18,8 @@ const FIRST_TOWER = HEIGHT_MAX - 1;
 /** If the new nodes are more than this part of the linked ones, the whole list is rebuilt. */
 const REBUILD_FROM = 1 / 4;
 /**
- * After this many steps from a sample, many nodes must have been added behind it, and a search from the head is
- * faster.
+ * After this many steps from a sample, many nodes must have been added behind it, and a search from the head
+ * is faster.
  */
 const STEPS_FROM_SAMPLE = 24;
 
@@ -227,8 +227,8 @@ export class SkipList implements NodeOrder {
   }
 
   /**
-   * A height from 1 to 12, each a quarter as likely as the one before. A fixed seed is enough: the list needs no real
-   * randomness.
+   * A height from 1 to 12, each a quarter as likely as the one before. A fixed seed is enough: the list needs
+   * no real randomness.
    */
   #randomHeight(): number {
     let x = this.#random;

@@ -1,18 +1,19 @@
 /**
- * Fragmented range tombstones: overlapping tombstones are cut into disjoint, sorted fragments, each with the sequence
- * numbers of all tombstones that cover it. "What is the newest tombstone over this key that a reader at S sees" is
- * then one binary search. RocksDB and Pebble do the same.
+ * Fragmented range tombstones: overlapping tombstones are cut into disjoint, sorted fragments, each with the
+ * sequence numbers of all tombstones that cover it. "What is the newest tombstone over this key that a reader
+ * at S sees" is then one binary search. RocksDB and Pebble do the same.
  *
- * A set never changes, so an iterator keeps the one that it started with. `mergeTombstones` combines sets. It drops
- * sequence numbers that no reader can tell from newer ones; otherwise n nested ranges would have n² of them.
+ * A set never changes, so an iterator keeps the one that it started with. `mergeTombstones` combines sets. It
+ * drops sequence numbers that no reader can tell from newer ones; otherwise n nested ranges would have n² of
+ * them.
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import { compareRanges } from "../entry.ts";
 import type { RangeTombstone } from "./range-tombstone.ts";
 
 /**
- * Whether a snapshot reads at a sequence number from `older` up to, but not including, `newer`. Only then does the
- * older of two tombstones over the same keys matter.
+ * Whether a snapshot reads at a sequence number from `older` up to, but not including, `newer`. Only then
+ * does the older of two tombstones over the same keys matter.
  */
 export type StillRead = (older: number, newer: number) => boolean;
 
@@ -64,8 +65,8 @@ export class FragmentedTombstones {
   }
 
   /**
-   * The sequence number of the newest tombstone over `key[start, end)` that is not above `sequence`; 0 if there is
-   * none.
+   * The sequence number of the newest tombstone over `key[start, end)` that is not above `sequence`; 0 if
+   * there is none.
    */
   newestOver(key: Uint8Array, start: number, end: number, sequence: number): number {
     const index = this.indexOf(key, start, end);

@@ -1,6 +1,6 @@
 /**
- * The deletion of all keys from `start` up to, but not including, `end`. One entry hides every older entry in its
- * range.
+ * The deletion of all keys from `start` up to, but not including, `end`. One entry hides every older entry in
+ * its range.
  */
 export interface RangeTombstone {
   /** Included. */

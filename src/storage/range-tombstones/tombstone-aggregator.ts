@@ -5,12 +5,12 @@ import type { SortedRun } from "../table/sorted-run.ts";
 import type { FragmentedTombstones } from "./fragmented-tombstones.ts";
 
 /**
- * Combines the range tombstones of all sources of a scan (RocksDB: `RangeDelAggregator`). An answer for one key holds
- * up to the next fragment boundary, so most steps of a scan cost one comparison. A scan over sources without range
- * tombstones has no aggregator.
+ * Combines the range tombstones of all sources of a scan (RocksDB: `RangeDelAggregator`). An answer for one
+ * key holds up to the next fragment boundary, so most steps of a scan cost one comparison. A scan over
+ * sources without range tombstones has no aggregator.
  *
- * Where much was deleted at once, `skipRange` moves the sources that are older than the tombstone to the end of its
- * range: for every key, all their entries are older.
+ * Where much was deleted at once, `skipRange` moves the sources that are older than the tombstone to the end
+ * of its range: for every key, all their entries are older.
  */
 export class TombstoneAggregator {
   readonly #cursor: MergeCursor;
@@ -29,8 +29,8 @@ export class TombstoneAggregator {
   #until: Uint8Array | undefined;
 
   /**
-   * `cursor`: the merged sources of the scan. `sequence`: what the scan reads at. `reverse`: keys come in descending
-   * order.
+   * `cursor`: the merged sources of the scan. `sequence`: what the scan reads at. `reverse`: keys come in
+   * descending order.
    */
   constructor(cursor: MergeCursor, sources: readonly TombstoneSource[], sequence: number, reverse: boolean) {
     this.#cursor = cursor;
@@ -59,7 +59,10 @@ export class TombstoneAggregator {
     else this.#cursor.skipTo(olderFrom, olderTo, over.ends[this.#skipFragment]!);
   }
 
-  /** Called by a source: none of its tombstones covers the key, and none begins or ends between `from` and `until`. */
+  /**
+   * Called by a source: none of its tombstones covers the key, and none begins or ends between `from` and
+   * `until`.
+   */
   outside(from: Uint8Array | undefined, until: Uint8Array | undefined): void {
     if (from !== undefined && (this.#from === undefined || isBelow(this.#from, from))) this.#from = from;
     if (until !== undefined && (this.#until === undefined || isBelow(until, this.#until)))
@@ -106,7 +109,10 @@ export class TombstoneAggregator {
 
 /** A source with range tombstones. Tells `cover` which of them are over a key, and how far that holds. */
 export interface TombstoneSource {
-  /** Of the cursors that the scan merges, `[olderFrom, olderTo)` have only entries that are older than this source. */
+  /**
+   * Of the cursors that the scan merges, `[olderFrom, olderTo)` have only entries that are older than this
+   * source.
+   */
   readonly olderFrom: number;
   readonly olderTo: number;
   locate(key: Uint8Array, start: number, end: number, cover: TombstoneAggregator): void;
@@ -140,7 +146,8 @@ export class LevelTombstones implements TombstoneSource {
   readonly #run: SortedRun;
 
   /**
-   * All tables of `run` have range tombstones, and are held by the caller. The cursors `[olderFrom, olderTo)` are older.
+   * All tables of `run` have range tombstones, and are held by the caller. The cursors `[olderFrom, olderTo)`
+   * are older.
    */
   constructor(run: SortedRun, olderFrom: number, olderTo: number) {
     this.#run = run;

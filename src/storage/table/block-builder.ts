@@ -11,8 +11,8 @@ import { compareRanges, type Entry } from "../entry.ts";
  *               attributes (`attributes.ts`), the other key bytes, the value
  *     block   = entries, u32 offset of each restart point, u32 number of restart points
  *
- * Every `restartInterval` entries, a key is written completely, so that a search can start there. Index blocks have
- * an interval of 1.
+ * Every `restartInterval` entries, a key is written completely, so that a search can start there. Index
+ * blocks have an interval of 1.
  */
 export class BlockBuilder {
   readonly #out = new GrowingBytes(8192);

@@ -1,14 +1,14 @@
 /**
- * The block cache: one limit in bytes for the blocks of all tables, with S3-FIFO as eviction policy (Yang, Zhang,
- * Qiu, Yue and Rashmi, "FIFO queues are all you need for cache eviction", SOSP 2023).
+ * The block cache: one limit in bytes for the blocks of all tables, with S3-FIFO as eviction policy (Yang,
+ * Zhang, Qiu, Yue and Rashmi, "FIFO queues are all you need for cache eviction", SOSP 2023).
  *
- * A new block enters a small queue, a tenth of the cache. If it is used again before it reaches the end, it moves to
- * the main queue. Otherwise it is evicted, but remembered for a while; if it is read again in that time, it enters
- * the main queue directly. At the end of the main queue, a block that was used starts over. So the blocks of a scan
- * only pass through the small queue, and frequently read blocks stay.
+ * A new block enters a small queue, a tenth of the cache. If it is used again before it reaches the end, it
+ * moves to the main queue. Otherwise it is evicted, but remembered for a while; if it is read again in that
+ * time, it enters the main queue directly. At the end of the main queue, a block that was used starts over.
+ * So the blocks of a scan only pass through the small queue, and frequently read blocks stay.
  *
- * A table finds its cached blocks by number, in arrays of its own. A hit therefore needs no hashing and no list
- * operation; it only increments a counter.
+ * A table finds its cached blocks by number, in arrays of its own. A hit therefore needs no hashing and no
+ * list operation; it only increments a counter.
  */
 import { Block } from "./block.ts";
 import { BlockMemory } from "./block-memory.ts";
@@ -19,8 +19,8 @@ import { ReadBuffer } from "./read-buffer.ts";
 export class CacheOwner<Value> {
   slots: (CacheSlot<Value> | undefined)[] = [];
   /**
-   * The values of the slots. A reader that gets a value from here does not wait until the processor has fetched the
-   * slot, which it needs only to count the use.
+   * The values of the slots. A reader that gets a value from here does not wait until the processor has
+   * fetched the slot, which it needs only to count the use.
    */
   values: (Value | undefined)[] = [];
   #count = 0;
@@ -104,8 +104,8 @@ export class BlockCache {
   }
 
   /**
-   * Caches `value` as number `index` of `owner`, evicting others, unless it is larger than the cache. `bytes`: its
-   * size. `id`: a 32-bit hash that identifies the block. `high`: it enters the main queue.
+   * Caches `value` as number `index` of `owner`, evicting others, unless it is larger than the cache.
+   * `bytes`: its size. `id`: a 32-bit hash that identifies the block. `high`: it enters the main queue.
    */
   add<Value>(
     owner: CacheOwner<Value>,

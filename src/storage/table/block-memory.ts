@@ -4,9 +4,9 @@ const STEP_BYTES = 512;
 const STEPS_MAX = 128;
 
 /**
- * Reuses the memory of evicted blocks. Otherwise each block would soon be garbage: a store with random reads would
- * produce half a gigabyte per second, and the garbage collector would let it grow to several times the size of the
- * cache.
+ * Reuses the memory of evicted blocks. Otherwise each block would soon be garbage: a store with random reads
+ * would produce half a gigabyte per second, and the garbage collector would let it grow to several times the
+ * size of the cache.
  */
 export class BlockMemory {
   readonly #capacityBytes: number;

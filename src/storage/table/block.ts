@@ -17,8 +17,8 @@ import {
 } from "./key-samples.ts";
 
 /**
- * A block that was read and whose checksum was right (`block-builder.ts` has the format). Immutable. An inconsistency
- * despite a right checksum is a bug, so it fails an assertion.
+ * A block that was read and whose checksum was right (`block-builder.ts` has the format). Immutable. An
+ * inconsistency despite a right checksum is a bug, so it fails an assertion.
  */
 export class Block {
   readonly bytes: Uint8Array;
@@ -45,8 +45,9 @@ export class Block {
   }
 
   /**
-   * Compares the entry at a restart point with (key, sequence). The first `common` bytes of both keys are known to be
-   * equal. Returns twice the number of equal bytes, plus 0 if the entry sorts before (key, sequence), 1 if not.
+   * Compares the entry at a restart point with (key, sequence). The first `common` bytes of both keys are
+   * known to be equal. Returns twice the number of equal bytes, plus 0 if the entry sorts before (key,
+   * sequence), 1 if not.
    */
   probe(index: number, key: Uint8Array, sequence: number, common: number): number {
     const { bytes } = this;
@@ -98,8 +99,8 @@ export class BlockCursor implements Cursor {
   #shared = 0;
   #other = 0;
   /**
-   * For `prev`: offsets of the entries of the restart interval before `#beforeAt`. Their keys can only be read
-   * forward.
+   * For `prev`: offsets of the entries of the restart interval before `#beforeAt`. Their keys can only be
+   * read forward.
    */
   readonly #before: number[] = [];
   #beforeCount = 0;
@@ -158,7 +159,8 @@ export class BlockCursor implements Cursor {
       } else if (entry.sequence <= sequence) {
         return;
       }
-      // This entry sorts before (key, sequence). So do all that share more bytes with it than it shares with `key`.
+      // This entry sorts before (key, sequence). So do all that share more bytes with it than it shares with
+      // `key`.
       do this.#readAt(this.#next);
       while (this.#shared > common && this.valid);
       if (this.#shared < common) {
@@ -330,8 +332,8 @@ export class BlockCursor implements Cursor {
   }
 
   /**
-   * Reads the entry's header at `offset`, and returns where the rest of its key begins. Sets `valueEnd` to the
-   * value's length.
+   * Reads the entry's header at `offset`, and returns where the rest of its key begins. Sets `valueEnd` to
+   * the value's length.
    */
   #readHead(offset: number): number {
     const { bytes } = this.#block;

@@ -1,11 +1,12 @@
 /**
- * Bloom filters (Bloom 1970): a few bits per key that say "not here" for certain, or "perhaps". With 10 bits per key,
- * the false positive rate is about 1 %. Each key sets a few bits, the probes, at positions derived from its hash. A
- * lookup tests the same bits. If one is clear, the key was never added; if all are set, other keys may have set them.
+ * Bloom filters (Bloom 1970): a few bits per key that say "not here" for certain, or "perhaps". With 10 bits
+ * per key, the false positive rate is about 1 %. Each key sets a few bits, the probes, at positions derived
+ * from its hash. A lookup tests the same bits. If one is clear, the key was never added; if all are set,
+ * other keys may have set them.
  *
- * The filters are blocked (Putze, Sanders and Singler 2007): all bits of a key are in one line of 64 bytes, so a
- * lookup touches one cache line of the processor. The price is a slightly higher false positive rate, because some
- * lines get more keys than others.
+ * The filters are blocked (Putze, Sanders and Singler 2007): all bits of a key are in one line of 64 bytes,
+ * so a lookup touches one cache line of the processor. The price is a slightly higher false positive rate,
+ * because some lines get more keys than others.
  *
  *     filter = lines of 64 bytes, u8 number of probes (bit b of a line is bit b mod 8 of its byte b div 8)
  */
@@ -34,8 +35,8 @@ export function writeBloom(
 ): void {
   const bytes = bloomBytes(count, bitsPerKey);
   const lines = (bytes - 1) / LINE_BYTES;
-  // The best number of probes for an unblocked filter is `bitsPerKey` × ln 2. Use slightly fewer, because some lines are fuller than
-  // others.
+  // The best number of probes for an unblocked filter is `bitsPerKey` × ln 2. Use slightly fewer, because
+  // some lines are fuller than others.
   const probes = Math.max(1, Math.min(16, Math.floor(bitsPerKey * Math.LN2 * 0.9)));
   for (let i = 0; i < count; i++) {
     const hash = hashes[i]!;
@@ -51,8 +52,9 @@ export function writeBloom(
 }
 
 /**
- * Returns `false` if the key with this hash is certainly not in the filter. The filter has `lines` lines and begins at `start`. `probes` is
- * the number of bits that each key sets, which the filter stores in its last byte.
+ * Returns `false` if the key with this hash is certainly not in the filter. The filter has `lines` lines and
+ * begins at `start`. `probes` is the number of bits that each key sets, which the filter stores in its last
+ * byte.
  */
 export function bloomMayContain(
   bytes: Uint8Array,
@@ -77,7 +79,8 @@ function lineOf(hash: number, lines: number): number {
 }
 
 /**
- * The top 9 bits are the key's first bit position in its line. Multiplying by 2^32 / golden ratio gives the next one.
+ * The top 9 bits are the key's first bit position in its line. Multiplying by 2^32 / golden ratio gives the
+ * next one.
  */
 function firstBits(hash: number): number {
   return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);

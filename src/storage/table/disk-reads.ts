@@ -1,15 +1,17 @@
 /**
  * Reads of tables that do not block the event loop. `docs/internals/decisions/large-data.md` has the reasons.
  *
- * A read that may not wait and misses the page cache fails, but the kernel has then started to fetch the bytes. So many fetches are in
- * flight without a thread for each. The kernel does not report their end. One asynchronous read therefore waits for the oldest, and then
- * the others are probed. That takes one thread of Bun's pool, and leaves the others to the syncs.
+ * A read that may not wait and misses the page cache fails, but the kernel has then started to fetch the
+ * bytes. So many fetches are in flight without a thread for each. The kernel does not report their end. One
+ * asynchronous read therefore waits for the oldest, and then the others are probed. That takes one thread of
+ * Bun's pool, and leaves the others to the syncs.
  *
  * For example, a GET needs a block that is in no cache:
  *
  * 1. `Engine.getEntryAtOnce` clears `mayWait`. `read` starts the fetch and throws `NOT_IN_MEMORY`.
  * 2. The replica calls `takeWait`, parks the request, and serves others.
- * 3. The fetch arrives, and the wait is over. The replica runs the GET again, which finds the block in the page cache.
+ * 3. The fetch arrives, and the wait is over. The replica runs the GET again, which finds the block in the
+ *    page cache.
  */
 import type { Clock, FileHandle, Log, Timer } from "../../env/env.ts";
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
@@ -20,8 +22,9 @@ import { READ_BUFFER_BYTES } from "./read-buffer.ts";
 export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
 
 /**
- * When the queue of the device is full, even the start of a fetch blocks. So the fetches in flight are limited. A request that has one in
- * flight already gets the lower limit, so that an MGET of many keys leaves room for other requests.
+ * When the queue of the device is full, even the start of a fetch blocks. So the fetches in flight are
+ * limited. A request that has one in flight already gets the lower limit, so that an MGET of many keys leaves
+ * room for other requests.
  */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
@@ -51,7 +54,9 @@ export class DiskReads {
   readonly fetches = new DurationHistogram();
   /** The reads that have blocked the event loop. */
   readonly blockingReads = new DurationHistogram();
-  /** The reads from files that cannot be read without waiting, whether or not the page cache had the bytes. */
+  /**
+   * The reads from files that cannot be read without waiting, whether or not the page cache had the bytes.
+   */
   unsupportedReads = 0;
   /** The files that stay open only for a fetch; see `closeAfterWait`. */
   heldFiles = 0;
@@ -91,12 +96,17 @@ export class DiskReads {
     return this.#missedAtMs !== undefined && this.#clock.nowMs() - this.#missedAtMs < COLD_MS;
   }
 
-  /** Whether reads have blocked this turn of the event loop for so long that work in steps, such as a scan, should end its step. */
+  /**
+   * Whether reads have blocked this turn of the event loop for so long that work in steps, such as a scan,
+   * should end its step.
+   */
   get shouldYield(): boolean {
     return this.#turnBlockedMs >= TURN_BLOCKED_MS_MAX || this.#turnBlockedReads >= TURN_BLOCKED_READS_MAX;
   }
 
-  /** Like `FileHandle.read`, to the start of `target`. Throws `NOT_IN_MEMORY` if it would wait and may not. */
+  /**
+   * Like `FileHandle.read`, to the start of `target`. Throws `NOT_IN_MEMORY` if it would wait and may not.
+   */
   read(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
     const { cached } = handle;
     const mayStart = this.mayWait || this.#mayStart(this.#wait);
@@ -193,7 +203,10 @@ export class DiskReads {
     });
   }
 
-  /** Probes all fetches in flight, not only up to the first that is missing: if the kernel has dropped some, they start again together. */
+  /**
+   * Probes all fetches in flight, not only up to the first that is missing: if the kernel has dropped some,
+   * they start again together.
+   */
   #probe(): void {
     for (const [name, fetch] of this.#inFlight) if (this.#isInMemory(fetch)) this.#ended(name, fetch, true);
     let probes = 0;
@@ -212,7 +225,10 @@ export class DiskReads {
     this.#awaitOldest();
   }
 
-  /** If not, the kernel starts to fetch the range. A longer block than the scratch buffer is left to `#awaitOldest`. */
+  /**
+   * If not, the kernel starts to fetch the range. A longer block than the scratch buffer is left to
+   * `#awaitOldest`.
+   */
   #isInMemory({ handle, position, length }: FileRange): boolean {
     const { cached } = handle;
     return (

@@ -8,9 +8,11 @@ import { BLOCK_POINTER_BYTES, type BlockPointer } from "./table-format.ts";
 const SEARCHES_WITHOUT_HEADS = 3;
 
 /**
- * A block that points to other blocks: the index of a partition, or of a table. Every entry is a restart point.
+ * A block that points to other blocks: the index of a partition, or of a table. Every entry is a restart
+ * point.
  *
- * A block that is searched repeatedly gets the heads of its keys (`key-heads.ts`). Building them takes as long as some searches.
+ * A block that is searched repeatedly gets the heads of its keys (`key-heads.ts`). Building them takes as
+ * long as some searches.
  */
 export class IndexBlock {
   readonly block: Block;

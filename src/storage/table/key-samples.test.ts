@@ -9,7 +9,9 @@ import { seededRandom } from "../../lib/prng.ts";
 import { Block, BlockCursor } from "./block.ts";
 import { BlockBuilder } from "./block-builder.ts";
 
-/** Keys that share prefixes of all lengths, and end within or just behind them, some with several versions. */
+/**
+ * Keys that share prefixes of all lengths, and end within or just behind them, some with several versions.
+ */
 function similarEntries(seed: number, count: number, valueBytesMax: number): TestEntry[] {
   const random = seededRandom(seed);
   const prefix = new Uint8Array(random.below(6)).fill(7);

@@ -1,18 +1,19 @@
 /**
  * Where the entries of a data block are, so that a search finds one in the block at once.
  *
- * A search from a restart point reads up to 16 entries, one after the other. Each is in another line of the processor's
- * cache, and fetching it takes longer than comparing it. So a block that is searched repeatedly gets a short list of
- * its entries: the place of each, and four bytes of its key, behind the prefix that all keys of the block share. With
- * a million keys in the cache, a random get takes 2.9 instead of 4.0 microseconds of processor time, a seek 6.2 instead
- * of 9.6.
+ * A search from a restart point reads up to 16 entries, one after the other. Each is in another line of the
+ * processor's cache, and fetching it takes longer than comparing it. So a block that is searched repeatedly
+ * gets a short list of its entries: the place of each, and four bytes of its key, behind the prefix that all
+ * keys of the block share. With a million keys in the cache, a random get takes 2.9 instead of 4.0
+ * microseconds of processor time, a seek 6.2 instead of 9.6.
  *
  *     samples = number of samples, length of the prefix, the prefix, four bytes in each integer,
  *               the four bytes of each key, the place of each entry, the end of the entries
  *
- * These bytes of the key are also enough to read the entry, which stores only those that differ from the entry before.
- * An entry that shares more with it is left out, and so is one that is close behind another one: the list takes at most
- * an eighth of a block of usual entries. A place has the highest bit if entries before it were left out.
+ * These bytes of the key are also enough to read the entry, which stores only those that differ from the
+ * entry before. An entry that shares more with it is left out, and so is one that is close behind another
+ * one: the list takes at most an eighth of a block of usual entries. A place has the highest bit if entries
+ * before it were left out.
  */
 import type { Entry } from "../entry.ts";
 import { firstHead, keyHead } from "../key-heads.ts";
@@ -44,8 +45,8 @@ function headsAt(samples: KeySamples): number {
 }
 
 /**
- * The last sample that does not sort behind the first entry at or after a key with this head. It may be the end of the
- * entries. -1: several samples have this head.
+ * The last sample that does not sort behind the first entry at or after a key with this head. It may be the
+ * end of the entries. -1: several samples have this head.
  */
 export function sampleBefore(samples: KeySamples, head: number): number {
   const count = samples[COUNT]!;

@@ -1,12 +1,13 @@
 /**
- * A partition of a table's index: the positions of consecutive data blocks, and a bloom filter for their keys.
+ * A partition of a table's index: the positions of consecutive data blocks, and a bloom filter for their
+ * keys.
  *
  *     partition = index block, bloom filter, u32 length of the index block
  *
- * The index block has an entry for each data block. Its key is a separator: not below the block's last entry, and
- * below the next block's first one. Its value is u64 offset, u32 length of the block. An entry (key, sequence) can
- * only be in the first block whose separator does not sort before it. The table's top index has the same form, with
- * an entry for each partition.
+ * The index block has an entry for each data block. Its key is a separator: not below the block's last entry,
+ * and below the next block's first one. Its value is u64 offset, u32 length of the block. An entry (key,
+ * sequence) can only be in the first block whose separator does not sort before it. The table's top index has
+ * the same form, with an entry for each partition.
  */
 import { assert } from "../../lib/assert.ts";
 import { GrowingBytes, readU32, writeU32, writeU64 } from "../encoding.ts";
@@ -140,8 +141,8 @@ export function shortSeparator(last: Uint8Array, next: Uint8Array): Uint8Array |
   let at = 0;
   while (at < common && last[at] === next[at]) at++;
   if (at === common) return undefined;
-  // Increment the byte at this position. If that would give `next` itself, use a later position: everything there is
-  // below `next`.
+  // Increment the byte at this position. If that would give `next` itself, use a later position: everything
+  // there is below `next`.
   if (last[at]! + 1 === next[at]! && at + 1 === next.length) at++;
   while (at < last.length && last[at] === 0xff) at++;
   if (at + 1 >= last.length) return undefined;

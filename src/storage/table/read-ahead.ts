@@ -6,9 +6,9 @@ import { BLOCK_TRAILER_BYTES, type BlockPointer, checkBlock, decompressBlock } f
 const STRETCH_BYTES = 64 * 1024;
 
 /**
- * Reads the blocks of a table for one long scan: many at a time, into reused memory, past the block cache. Reading a
- * single block costs a system call, and memory that the system must hand out and the collector must find again. That
- * is more than iterating over its entries.
+ * Reads the blocks of a table for one long scan: many at a time, into reused memory, past the block cache.
+ * Reading a single block costs a system call, and memory that the system must hand out and the collector must
+ * find again. That is more than iterating over its entries.
  */
 export class ReadAhead {
   readonly #file: TableFile;
@@ -21,8 +21,8 @@ export class ReadAhead {
   }
 
   /**
-   * The block at `pointer`, checked. Borrowed until the block after the next one is requested. `backward`: the next
-   * block is before this one. Throws `CORRUPT` or `FileError`.
+   * The block at `pointer`, checked. Borrowed until the block after the next one is requested. `backward`:
+   * the next block is before this one. Throws `CORRUPT` or `FileError`.
    */
   block(pointer: BlockPointer, backward: boolean): Block {
     const file = this.#file;
@@ -44,8 +44,8 @@ export class ReadAhead {
   }
 
   /**
-   * Reads the stretch of the file that begins at `offset`, or ends at `end`. `undefined` if it does not contain the
-   * whole block.
+   * Reads the stretch of the file that begins at `offset`, or ends at `end`. `undefined` if it does not
+   * contain the whole block.
    */
   #read(offset: number, end: number, backward: boolean): Stretch | undefined {
     if (end - offset > STRETCH_BYTES) return undefined;
@@ -65,8 +65,8 @@ class Stretch {
   end = 0;
 
   /**
-   * Reads as much as there is. Reads nothing if the system refuses: a bad sector may be in a part that the scan does
-   * not need.
+   * Reads as much as there is. Reads nothing if the system refuses: a bad sector may be in a part that the
+   * scan does not need.
    */
   read(file: TableFile, start: number): void {
     this.start = start;

@@ -2,9 +2,9 @@
 export const READ_BUFFER_BYTES = 64 * 1024;
 
 /**
- * The buffer that blocks are read into before they are checked. Making a view of a byte array is expensive, and the
- * first view of an array costs as much as reading a block. So all tables share one array, and keep one view of it for
- * each length.
+ * The buffer that blocks are read into before they are checked. Making a view of a byte array is expensive,
+ * and the first view of an array costs as much as reading a block. So all tables share one array, and keep
+ * one view of it for each length.
  */
 export class ReadBuffer {
   #bytes = new Uint8Array(8192);
@@ -12,8 +12,8 @@ export class ReadBuffer {
   readonly #views = new Map<number, Uint8Array>();
 
   /**
-   * The first `length` bytes, borrowed until the next read; at most `READ_BUFFER_BYTES`. A view that is longer than
-   * all before may replace the buffer, so request the longest first.
+   * The first `length` bytes, borrowed until the next read; at most `READ_BUFFER_BYTES`. A view that is
+   * longer than all before may replace the buffer, so request the longest first.
    */
   view(length: number): Uint8Array {
     let view = this.#views.get(length);

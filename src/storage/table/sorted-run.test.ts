@@ -9,7 +9,8 @@ test("the table of a key is the one that contains it, whatever the bounds share"
   const random = seededRandom(testSeed("sorted-run"));
   for (let round = 0; round < 300; round++) {
     const prefix = new Uint8Array(random.below(6)).fill(7);
-    // Few different bytes and lengths around four, so that many keys have the same four bytes behind the prefix.
+    // Few different bytes and lengths around four, so that many keys have the same four bytes behind the
+    // prefix.
     const key = (): Uint8Array =>
       Buffer.concat([
         prefix,

@@ -6,8 +6,8 @@ import type { Table } from "./table.ts";
 /**
  * Disjoint tables in key order: a table of level 0, or all of a deeper level. Immutable.
  *
- * Each read begins with a search for the table that can have its key. It uses the heads of the tables' bounds (`key-heads.ts`):
- * comparing whole keys would take a fifth of the time of a get that finds nothing.
+ * Each read begins with a search for the table that can have its key. It uses the heads of the tables' bounds
+ * (`key-heads.ts`): comparing whole keys would take a fifth of the time of a get that finds nothing.
  */
 export class SortedRun {
   readonly level: number;

@@ -53,8 +53,8 @@ export class TableBlocks {
   }
 
   /**
-   * Data block `number` of a partition. Valid until another block of any table is requested, or as long as it is
-   * pinned. Throws `CORRUPT` or `FileError`.
+   * Data block `number` of a partition. Valid until another block of any table is requested, or as long as it
+   * is pinned. Throws `CORRUPT` or `FileError`.
    */
   block(partitionNumber: number, partition: Partition, number: number): Block {
     return this.cachedBlock(partitionNumber, number) ?? this.readBlock(partitionNumber, partition, number);

@@ -12,14 +12,20 @@ interface CachedTable {
   closeReader(): void;
 }
 
-/** After this many tables were opened without a shortage of file descriptors, the limit grows by one again. */
+/**
+ * After this many tables were opened without a shortage of file descriptors, the limit grows by one again.
+ */
 const OPENED_PER_GROWTH = 16;
-/** The share of the limit for tables whose opening waits for a fetch. Beyond it, opening a table waits for the disk. */
+/**
+ * The share of the limit for tables whose opening waits for a fetch. Beyond it, opening a table waits for the
+ * disk.
+ */
 const OPENING_SHARE = 1 / 4;
 
 /**
- * Limits the number of open tables: each takes a file descriptor and memory for its top index. CLOCK (Corbató 1968)
- * chooses which table to close. A table that a cursor is in stays open, so cursors may exceed the limit.
+ * Limits the number of open tables: each takes a file descriptor and memory for its top index. CLOCK (Corbató
+ * 1968) chooses which table to close. A table that a cursor is in stays open, so cursors may exceed the
+ * limit.
  *
  * When the process runs out of descriptors, the limit is halved, and then slowly grows back.
  */
@@ -81,7 +87,10 @@ export class TableCache {
     this.#closeUntil(this.#openTables - 1 - (this.#disk?.heldFiles ?? 0));
   }
 
-  /** Closes half of the tables, because the process has too many files open. Returns false if none could be closed. */
+  /**
+   * Closes half of the tables, because the process has too many files open. Returns false if none could be
+   * closed.
+   */
   closeHalf(): boolean {
     const before = this.#open.length;
     this.#closeUntil(before >> 1);

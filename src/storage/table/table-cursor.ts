@@ -6,14 +6,15 @@ import type { ReadAhead } from "./read-ahead.ts";
 import type { TableBlocks } from "./table-blocks.ts";
 
 /**
- * After this many consecutive blocks that were not in the cache, it is a long scan, which reads ahead and past the
- * cache. Blocks before that are cached, so that a range of some thousand entries that is read repeatedly stays there.
+ * After this many consecutive blocks that were not in the cache, it is a long scan, which reads ahead and
+ * past the cache. Blocks before that are cached, so that a range of some thousand entries that is read
+ * repeatedly stays there.
  */
 const MISSES_BEFORE_AHEAD = 32;
 
 /**
- * A cursor over all entries of a table: a position in the top index, one in its partition, and a cursor over the data
- * block.
+ * A cursor over all entries of a table: a position in the top index, one in its partition, and a cursor over
+ * the data block.
  */
 export class TableCursor implements Cursor {
   valid = false;
@@ -69,8 +70,8 @@ export class TableCursor implements Cursor {
   seek(key: Uint8Array, sequence: number): void {
     if (this.#enterBlockOf(key, sequence)) {
       this.#data.seek(key, sequence);
-      // The block's separator does not sort before the key, but all its entries do: the next block's first entry
-      // follows.
+      // The block's separator does not sort before the key, but all its entries do: the next block's first
+      // entry follows.
       if (!this.#data.valid) this.#nextBlock();
     }
     this.valid = this.#data.valid;

@@ -27,8 +27,8 @@ export class TableFile {
   #aheadBytes = 0;
 
   /**
-   * `readAhead`: bytes per read for a reader that goes through all data blocks in order and uses one at a time; 0:
-   * each block is read alone, and is the caller's own. `buffer`: may be shared with other tables.
+   * `readAhead`: bytes per read for a reader that goes through all data blocks in order and uses one at a
+   * time; 0: each block is read alone, and is the caller's own. `buffer`: may be shared with other tables.
    */
   constructor(
     handle: FileHandle,
@@ -56,7 +56,9 @@ export class TableFile {
     return decompressBlock(this.#buffer.view(length), offset, path, this.longestBlock);
   }
 
-  /** Reads a block and its compression byte into the read buffer. `undefined`: it is there, but compressed. */
+  /**
+   * Reads a block and its compression byte into the read buffer. `undefined`: it is there, but compressed.
+   */
   #checkedBlock(offset: number, length: number): Uint8Array | undefined {
     const buffer = this.#buffer;
     const total = length + BLOCK_TRAILER_BYTES;

@@ -3,13 +3,13 @@
  *
  *     table = data blocks and partitions, top index, range tombstone block (if there are any), properties block, footer
  *
- * A partition (`partition.ts`) has the index and the bloom filter of the data blocks between the previous partition
- * and itself. The top index has an entry for each partition. So opening a table reads only its last kilobytes,
- * however long it is. Everything else is read on demand, and can be evicted.
+ * A partition (`partition.ts`) has the index and the bloom filter of the data blocks between the previous
+ * partition and itself. The top index has an entry for each partition. So opening a table reads only its last
+ * kilobytes, however long it is. Everything else is read on demand, and can be evicted.
  *
- * Each block is followed by a trailer: u8 compression, u64 checksum. The checksum is the XXH64 of the stored block
- * and its compression byte, XORed with the block's position (file number * 2^40 + offset). So a valid block at the
- * wrong position is detected too.
+ * Each block is followed by a trailer: u8 compression, u64 checksum. The checksum is the XXH64 of the stored
+ * block and its compression byte, XORed with the block's position (file number * 2^40 + offset). So a valid
+ * block at the wrong position is detected too.
  */
 import { assert } from "../../lib/assert.ts";
 import { xxh64 } from "../../lib/hash.ts";
@@ -52,14 +52,15 @@ export interface TableProperties {
   readonly expiring: number;
   readonly latestExpiry: number;
   /**
-   * Number of entries that are older versions of the key before them, kept for a snapshot when the table was written.
+   * Number of entries that are older versions of the key before them, kept for a snapshot when the table was
+   * written.
    */
   readonly overwritten: number;
   readonly dataBlocks: number;
   readonly partitions: number;
   /**
-   * Bytes of all data blocks before compression, and of the longest block of any kind, which a reader must have room
-   * for.
+   * Bytes of all data blocks before compression, and of the longest block of any kind, which a reader must
+   * have room for.
    */
   readonly rawBytes: number;
   readonly longestBlock: number;
@@ -74,7 +75,9 @@ export interface TableProperties {
 /** Compression of data blocks. */
 export type Compression = "none" | "zstd";
 
-/** Appends a block and its trailer to `out`. Byte 0 of `out` will be byte `outOffset` of table `fileNumber`. */
+/**
+ * Appends a block and its trailer to `out`. Byte 0 of `out` will be byte `outOffset` of table `fileNumber`.
+ */
 export function appendBlock(
   out: GrowingBytes,
   outOffset: number,
@@ -98,8 +101,8 @@ export function appendBlock(
 }
 
 /**
- * Checks a block that was read with its trailer, and decompresses it. Returns a view of `bytes`, or new bytes.
- * `longestBlock`: maximum length of a block, from the table's properties. Throws `CORRUPT`.
+ * Checks a block that was read with its trailer, and decompresses it. Returns a view of `bytes`, or new
+ * bytes. `longestBlock`: maximum length of a block, from the table's properties. Throws `CORRUPT`.
  */
 export function openBlock(
   bytes: Uint8Array,
@@ -116,8 +119,8 @@ export function openBlock(
 }
 
 /**
- * Checks a block with its compression byte (`bytes`) against the checksum `found`. Returns how it is compressed.
- * Throws `CORRUPT`.
+ * Checks a block with its compression byte (`bytes`) against the checksum `found`. Returns how it is
+ * compressed. Throws `CORRUPT`.
  */
 export function checkBlock(
   bytes: Uint8Array,
@@ -161,8 +164,8 @@ export function blockChecksum(bytes: Uint8Array, fileNumber: number, offset: num
 }
 
 /**
- * The footer: the last 64 bytes of a table. Owned by the caller. In every version, the footer's length and the
- * positions of version, checksum and magic must stay, so that an older program can report a newer format.
+ * The footer: the last 64 bytes of a table. Owned by the caller. In every version, the footer's length and
+ * the positions of version, checksum and magic must stay, so that an older program can report a newer format.
  */
 export function encodeFooter(footer: Footer, hasExtendedEntries: boolean): Uint8Array {
   const bytes = new Uint8Array(FOOTER_BYTES);

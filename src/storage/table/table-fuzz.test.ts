@@ -1,7 +1,7 @@
 /**
- * Passes random and mutated bytes to every decoder of a table. With a wrong checksum the error must be `CORRUPT`.
- * With a right one, an assertion may fail, or the content may pass as entries. But nothing may hang, read outside of
- * the bytes, or allocate more than the file has.
+ * Passes random and mutated bytes to every decoder of a table. With a wrong checksum the error must be
+ * `CORRUPT`. With a right one, an assertion may fail, or the content may pass as entries. But nothing may
+ * hang, read outside of the bytes, or allocate more than the file has.
  */
 import { expect, test } from "bun:test";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";

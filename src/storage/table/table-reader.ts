@@ -43,8 +43,8 @@ export class TableReader {
   }
 
   /**
-   * Opens table `number` at `path`. Without a cache, every block is read from the file each time. `readAhead`: for
-   * readers that go from end to end; see `TableFile`. Throws `CORRUPT` or `FileError`.
+   * Opens table `number` at `path`. Without a cache, every block is read from the file each time.
+   * `readAhead`: for readers that go from end to end; see `TableFile`. Throws `CORRUPT` or `FileError`.
    */
   static open(
     fs: FileSystem,
@@ -71,8 +71,8 @@ export class TableReader {
   }
 
   /**
-   * The newest entry of `key` that is not above `sequence`, or `undefined`. Borrowed: the next call changes the
-   * object, and the next block that is read may overwrite the value. `hash`: the key's `bloomHash`.
+   * The newest entry of `key` that is not above `sequence`, or `undefined`. Borrowed: the next call changes
+   * the object, and the next block that is read may overwrite the value. `hash`: the key's `bloomHash`.
    */
   get(key: Uint8Array, sequence: number, hash: number): Entry | undefined {
     const blocks = this.#blocks;
@@ -96,7 +96,10 @@ export class TableReader {
     return number < this.#blocks.topIndex.count && this.#blocks.partition(number, "high").mayContain(hash);
   }
 
-  /** Where in the file the first data block begins that can have `key`: how many bytes the keys before it take. */
+  /**
+   * Where in the file the first data block begins that can have `key`: how many bytes the keys before it
+   * take.
+   */
   bytesBefore(key: Uint8Array): number {
     const blocks = this.#blocks;
     const number = blocks.topIndex.lowerBound(key, SEQUENCE_MAX);
@@ -105,7 +108,10 @@ export class TableReader {
     return index.pointer(index.lowerBound(key, SEQUENCE_MAX)).offset;
   }
 
-  /** The reverse of `bytesBefore`: a key just before those of the data block at `offset`. `undefined`: it is the first block. */
+  /**
+   * The reverse of `bytesBefore`: a key just before those of the data block at `offset`. `undefined`: it is
+   * the first block.
+   */
   keyBefore(offset: number): Uint8Array | undefined {
     const { topIndex } = this.#blocks;
     if (topIndex.count === 0) return undefined;
@@ -118,8 +124,8 @@ export class TableReader {
   }
 
   /**
-   * The table's range tombstones in any order; borrowed. Read with the first call, then kept. Throws `CORRUPT` or
-   * `FileError`.
+   * The table's range tombstones in any order; borrowed. Read with the first call, then kept. Throws
+   * `CORRUPT` or `FileError`.
    */
   rangeTombstones(): readonly RangeTombstone[] {
     if (this.#rangeTombstones === undefined) {

@@ -27,7 +27,10 @@ export interface TableOptions {
   readonly restartInterval: number;
   /** Bits of the bloom filter per key. */
   readonly bloomBitsPerKey: number;
-  /** A partition of the index ends with the data block that makes it this long, bloom filter included, in bytes. */
+  /**
+   * A partition of the index ends with the data block that makes it this long, bloom filter included, in
+   * bytes.
+   */
   readonly partitionBytes: number;
   /** Compression of data blocks. */
   readonly compression: Compression;
@@ -44,12 +47,15 @@ const NO_BLOCK: BlockPointer = { offset: 0, length: 0 };
 
 /** Output is collected up to this many bytes before it is written. */
 const WRITE_BYTES = 256 * 1024;
-/** The file is synced after this many bytes. One sync of a whole table at its end would delay the syncs of the log. */
+/**
+ * The file is synced after this many bytes. One sync of a whole table at its end would delay the syncs of the
+ * log.
+ */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
 /**
- * Writes one table, entry by entry in order. `finish` makes it durable, except for its directory entry; `abandon`
- * removes it.
+ * Writes one table, entry by entry in order. `finish` makes it durable, except for its directory entry;
+ * `abandon` removes it.
  */
 export class TableWriter {
   readonly #fs: FileSystem;
@@ -60,7 +66,9 @@ export class TableWriter {
   readonly #partition: PartitionBuilder;
   readonly #topIndex = new IndexBuilder();
   readonly #out = new GrowingBytes(WRITE_BYTES + 64 * 1024);
-  /** The last finished data block, which has no index entry yet: a short separator depends on the next key. */
+  /**
+   * The last finished data block, which has no index entry yet: a short separator depends on the next key.
+   */
   #ended: BlockPointer | undefined;
   #written = 0;
   #synced = 0;
@@ -104,8 +112,8 @@ export class TableWriter {
   }
 
   /**
-   * Adds a range tombstone, at any time and in any order. `start` must be below `end`. The bytes are copied. The
-   * table's key range and sequence numbers include it.
+   * Adds a range tombstone, at any time and in any order. `start` must be below `end`. The bytes are copied.
+   * The table's key range and sequence numbers include it.
    */
   addRangeTombstone(start: Uint8Array, end: Uint8Array, sequence: number): void {
     assert(compareBytes(start, end) < 0, `table ${this.#number}: a range tombstone of nothing`);
@@ -205,12 +213,15 @@ export class TableWriter {
     this.#dataBlocks++;
   }
 
-  /** Adds the index entry of the last finished block, and may end the partition. `next`: the key behind the block. */
+  /**
+   * Adds the index entry of the last finished block, and may end the partition. `next`: the key behind the
+   * block.
+   */
   #indexEnded(next: Uint8Array | undefined): void {
     const { lastKey } = this.#data;
     const short = next === undefined ? undefined : shortSeparator(lastKey, next);
-    // A short separator sorts behind all versions of its key, which does not exist. Otherwise the separator is the
-    // block's last entry itself.
+    // A short separator sorts behind all versions of its key, which does not exist. Otherwise the separator
+    // is the block's last entry itself.
     const separator = short ?? lastKey;
     const sequence = short === undefined ? this.#lastSequence : 0;
     this.#partition.index.add(separator, sequence, this.#ended!);

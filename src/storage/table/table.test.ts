@@ -356,8 +356,8 @@ test("a cursor's block stays valid while gets replace everything in the cache", 
       expect(compareBytes(valueBytes.slice(valueStart, valueEnd), key)).toBe(0);
       if (backward) cursor.prev();
       else cursor.next();
-      // A value stays valid for one more move, here into the next block. (Blocks that leave the cache earlier do so
-      // while they are pinned, and their memory is not reused.)
+      // A value stays valid for one more move, here into the next block. (Blocks that leave the cache earlier
+      // do so while they are pinned, and their memory is not reused.)
       if (moved && cursor.entry.valueBytes !== valueBytes) turnOver();
       expect(compareBytes(valueBytes.slice(valueStart, valueEnd), key)).toBe(0);
     }

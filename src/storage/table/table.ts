@@ -5,18 +5,18 @@ import type { TableCache } from "./table-cache.ts";
 import type { TableReader } from "./table-reader.ts";
 
 /**
- * A table: an immutable, sorted file of entries (an SSTable), and the references to it. `table-format.ts` shows the
- * file format, `table-writer.ts` writes tables, `table-reader.ts` reads them.
+ * A table: an immutable, sorted file of entries (an SSTable), and the references to it. `table-format.ts`
+ * shows the file format, `table-writer.ts` writes tables, `table-reader.ts` reads them.
  *
- * **Structure.** Entries are in data blocks of some kilobytes. Every few blocks, a partition follows with their index
- * and bloom filter. A lookup reads the top index (in memory), one partition and one data block; the last two are
- * usually in the block cache.
+ * **Structure.** Entries are in data blocks of some kilobytes. Every few blocks, a partition follows with
+ * their index and bloom filter. A lookup reads the top index (in memory), one partition and one data block;
+ * the last two are usually in the block cache.
  *
- * **Open files.** A table is opened when it is first read. The table cache may close it again to limit the number of
- * open files. A cursor, which lives longer than one call, must `pin` the table.
+ * **Open files.** A table is opened when it is first read. The table cache may close it again to limit the
+ * number of open files. A cursor, which lives longer than one call, must `pin` the table.
  *
- * **References.** Each version of the levels that contains the table holds it. Once the manifest has durably dropped
- * the table, its file is removed with the last `release`.
+ * **References.** Each version of the levels that contains the table holds it. Once the manifest has durably
+ * dropped the table, its file is removed with the last `release`.
  *
  * **Not here.** A table does not know which other tables are newer or older: see `levels.ts`.
  */
@@ -48,7 +48,9 @@ export class Table {
     return reader;
   }
 
-  /** The table's range tombstones. Kept in memory while the table is open. Throws `CORRUPT` or `FileError`. */
+  /**
+   * The table's range tombstones. Kept in memory while the table is open. Throws `CORRUPT` or `FileError`.
+   */
   get rangeTombstones(): FragmentedTombstones {
     if (this.meta.rangeTombstones === 0) return NO_TOMBSTONES;
     this.#rangeTombstones ??= FragmentedTombstones.of(this.reader.rangeTombstones());

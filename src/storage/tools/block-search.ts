@@ -1,9 +1,10 @@
 /**
- * Finds the blocks in a part of a table file whose index is lost. Blocks are adjacent. From the beginning of a block,
- * its end is the first place where the checksum in the trailer matches; the chance of a false match is one in 2^64.
+ * Finds the blocks in a part of a table file whose index is lost. Blocks are adjacent. From the beginning of
+ * a block, its end is the first place where the checksum in the trailer matches; the chance of a false match
+ * is one in 2^64.
  *
- * Behind damage, the next block's beginning is unknown. There, an uncompressed block is found by its end, which looks
- * like a list of restart points.
+ * Behind damage, the next block's beginning is unknown. There, an uncompressed block is found by its end,
+ * which looks like a list of restart points.
  */
 import { readBigU64, readU32 } from "../encoding.ts";
 import type { TableFile } from "../table/table-file.ts";
@@ -14,7 +15,10 @@ export type FoundBlock =
   | { readonly kind: "block"; readonly at: BlockPointer; readonly bytes: Uint8Array }
   | { readonly kind: "lost"; readonly at: BlockPointer };
 
-/** For blocks up to this length, every possible end is tried; for longer ones, only those that look like an end. */
+/**
+ * For blocks up to this length, every possible end is tried; for longer ones, only those that look like an
+ * end.
+ */
 const ANY_END_BYTES = 64 * 1024;
 const ZSTD_MAGIC = 0xfd2fb528;
 
@@ -85,8 +89,8 @@ function nextBlock(
       const end = endOfBlock(bytes, place, isBlock);
       if (end !== undefined) return { at: place, end };
     }
-    // The end of an uncompressed block. Its first entry shares no bytes with the one before, so the block begins with
-    // 0.
+    // The end of an uncompressed block. Its first entry shares no bytes with the one before, so the block
+    // begins with 0.
     if (bytes[place] !== 0 || !looksLikeEnd(bytes, from, place)) continue;
     for (let at = from; at < place; at++) {
       if (bytes[at] === 0 && isBlock(at, place)) return { at, end: place };

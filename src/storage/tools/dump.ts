@@ -1,6 +1,6 @@
 /**
- * Shows the readable content of a store's file, and where it is damaged. One line per part; with `json`, each line is
- * an object, and its `kind` says what it is.
+ * Shows the readable content of a store's file, and where it is damaged. One line per part; with `json`, each
+ * line is an object, and its `kind` says what it is.
  */
 
 import type { FileSystem } from "../../env/env.ts";
@@ -52,8 +52,8 @@ export interface DumpedFile {
 }
 
 /**
- * Recognizes a file by its name, or by its magic and the `number` that the user passed. `undefined` if it is no file
- * of a store. Throws `FileError`.
+ * Recognizes a file by its name, or by its magic and the `number` that the user passed. `undefined` if it is
+ * no file of a store. Throws `FileError`.
  */
 export function recognize(fs: FileSystem, path: string, number: number | undefined): DumpedFile | undefined {
   const name = path.slice(path.lastIndexOf("/") + 1);
@@ -77,8 +77,8 @@ export function recognize(fs: FileSystem, path: string, number: number | undefin
 }
 
 /**
- * Writes the lines of a file, without line feeds. Returns whether the whole file could be read. Throws `FileError`
- * and `NEWER`.
+ * Writes the lines of a file, without line feeds. Returns whether the whole file could be read. Throws
+ * `FileError` and `NEWER`.
  */
 export function dump(
   fs: FileSystem,

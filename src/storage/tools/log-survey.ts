@@ -1,6 +1,6 @@
 /**
- * Reads a file of records, and continues behind damage: for the tools that verify, dump and repair. The engine's own
- * reader stops there.
+ * Reads a file of records, and continues behind damage: for the tools that verify, dump and repair. The
+ * engine's own reader stops there.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { RecordReader } from "../log/record-reader.ts";
@@ -30,8 +30,8 @@ export interface LogDamage {
   readonly end: number;
   readonly what: string;
   /**
-   * No later record shows that this was durable: it is the end of an unfinished write, or comes from before the file
-   * was reused.
+   * No later record shows that this was durable: it is the end of an unfinished write, or comes from before
+   * the file was reused.
    */
   readonly isTail: boolean;
 }

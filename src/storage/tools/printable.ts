@@ -1,6 +1,6 @@
 /**
- * How the tools print keys and values: mostly printable bytes as a quoted string, with `\xNN` for other bytes;
- * anything else as `0x` and hex digits. So a text never stands for two different byte strings.
+ * How the tools print keys and values: mostly printable bytes as a quoted string, with `\xNN` for other
+ * bytes; anything else as `0x` and hex digits. So a text never stands for two different byte strings.
  */
 
 /** All of `bytes`. */

@@ -1,10 +1,10 @@
 /**
- * Plans the repair of a damaged store: what must be done so that it opens again, and what is lost. It reads the whole
- * store and changes nothing.
+ * Plans the repair of a damaged store: what must be done so that it opens again, and what is lost. It reads
+ * the whole store and changes nothing.
  *
- * If the manifest is readable, each damaged table is replaced by its readable entries, at the same level. Otherwise
- * only the tables are known, but not their levels, which say which of two tables has the newer versions of a key. So
- * tables that overlap are then merged by the sequence numbers of their entries.
+ * If the manifest is readable, each damaged table is replaced by its readable entries, at the same level.
+ * Otherwise only the tables are known, but not their levels, which say which of two tables has the newer
+ * versions of a key. So tables that overlap are then merged by the sequence numbers of their entries.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
@@ -137,8 +137,8 @@ class Planning {
       problem = error.damage;
     }
     this.#problems.push(problem);
-    // Use another manifest only if it describes exactly the tables in the directory. Otherwise it may be an older
-    // one.
+    // Use another manifest only if it describes exactly the tables in the directory. Otherwise it may be an
+    // older one.
     const { state } = survey;
     if (state === undefined || state.tables.length !== tables.length) return undefined;
     if (!state.tables.every(({ number }) => tables.includes(number))) return undefined;
@@ -319,7 +319,10 @@ class Planning {
     return salvage;
   }
 
-  /** The number of the log's first record. All records before it are in tables, or the log would still have them. */
+  /**
+   * The number of the log's first record. All records before it are in tables, or the log would still have
+   * them.
+   */
   #firstRecord(): number {
     for (const number of this.#inventory.logs) {
       for (const part of surveyLog(this.#fs, filePath(this.#directory, number, "wal"), WAL_MAGIC, number)) {

@@ -1,10 +1,10 @@
 /**
- * Carries out a repair plan. Nothing is destroyed: files that the repair replaces are kept in `lost/N` in the store's
- * directory.
+ * Carries out a repair plan. Nothing is destroyed: files that the repair replaces are kept in `lost/N` in the
+ * store's directory.
  *
- * New tables are written first. Then the files to be removed are linked into `lost/N`. When that is durable, the new
- * manifest takes over in one step, with `CURRENT`. Finally the replaced files lose their old names. If the power
- * fails at any time, the repair is either done or can be started again.
+ * New tables are written first. Then the files to be removed are linked into `lost/N`. When that is durable,
+ * the new manifest takes over in one step, with `CURRENT`. Finally the replaced files lose their old names.
+ * If the power fails at any time, the repair is either done or can be started again.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { compactTables } from "../compaction/compaction-job.ts";
@@ -33,7 +33,9 @@ export interface Repaired {
   readonly written: number;
 }
 
-/** Carries out the plan. Throws `FileError`; then the store is unchanged, or the repair can be started again. */
+/**
+ * Carries out the plan. Throws `FileError`; then the store is unchanged, or the repair can be started again.
+ */
 export function repairStore(fs: FileSystem, plan: RepairPlan): Promise<Repaired> {
   return new Repair(fs, plan).run();
 }

@@ -1,7 +1,7 @@
 /**
- * Reads the batches of a damaged or incomplete log. By default it stops at the first damage, so the store is as it
- * was at one moment. Optionally it continues behind the damage; then the lost batches are missing, but later ones are
- * applied.
+ * Reads the batches of a damaged or incomplete log. By default it stops at the first damage, so the store is
+ * as it was at one moment. Optionally it continues behind the damage; then the lost batches are missing, but
+ * later ones are applied.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { readU32, readU64 } from "../encoding.ts";
@@ -13,7 +13,9 @@ import { surveyLog } from "./log-survey.ts";
 import { attempt } from "./table-survey.ts";
 
 export interface LogSalvage {
-  /** Number of batches applied, and the number of the last one (without any: of the last record in tables). */
+  /**
+   * Number of batches applied, and the number of the last one (without any: of the last record in tables).
+   */
   readonly applied: number;
   readonly lastApplied: number;
   /** Missing records as `[first, last]`. `last` is undefined if the log ends in damage. */

@@ -14,8 +14,8 @@ export interface Salvaged {
 }
 
 /**
- * Writes the readable entries of table `number` as a new table `newNumber`. The caller syncs the directory. Throws
- * `FileError`, and then leaves no new table.
+ * Writes the readable entries of table `number` as a new table `newNumber`. The caller syncs the directory.
+ * Throws `FileError`, and then leaves no new table.
  */
 export function salvageTable(
   fs: FileSystem,

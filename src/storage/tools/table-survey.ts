@@ -1,10 +1,10 @@
 /**
- * Reads all parts of a table file, and continues where one is damaged: for the tools that verify, dump and repair.
- * The engine's own reader stops at the first damage.
+ * Reads all parts of a table file, and continues where one is damaged: for the tools that verify, dump and
+ * repair. The engine's own reader stops at the first damage.
  *
- * The parts come in this order: footer, properties, range tombstones, top index, then each partition followed by its
- * data blocks. A damaged part is reported with what is known about its keys. If an index is lost, its data blocks are
- * searched for (`block-search.ts`).
+ * The parts come in this order: footer, properties, range tombstones, top index, then each partition followed
+ * by its data blocks. A damaged part is reported with what is known about its keys. If an index is lost, its
+ * data blocks are searched for (`block-search.ts`).
  */
 import type { FileSystem } from "../../env/env.ts";
 import { AssertionError } from "../../lib/assert.ts";
@@ -168,7 +168,10 @@ class Survey {
     }
   }
 
-  /** Searches a part of the file whose index is lost for data blocks, and for other blocks that can be recognized. */
+  /**
+   * Searches a part of the file whose index is lost for data blocks, and for other blocks that can be
+   * recognized.
+   */
   *#search(
     start: number,
     end: number,
@@ -208,8 +211,8 @@ class Survey {
 }
 
 /**
- * Whether the block at `offset` is a partition or the top index. Both directly follow the last block that they point
- * to. Only a forged data block could look like that.
+ * Whether the block at `offset` is a partition or the top index. Both directly follow the last block that
+ * they point to. Only a forged data block could look like that.
  */
 function isIndexBefore(bytes: Uint8Array, offset: number): boolean {
   for (const read of [() => indexOf(bytes), () => new Block(bytes)]) {

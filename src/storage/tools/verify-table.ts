@@ -1,6 +1,6 @@
 /**
- * Checks a whole table: every checksum, the order of its entries, its counts and bounds, and that a lookup finds each
- * key.
+ * Checks a whole table: every checksum, the order of its entries, its counts and bounds, and that a lookup
+ * finds each key.
  */
 
 import type { FileSystem } from "../../env/env.ts";
@@ -48,8 +48,8 @@ const NAMES: Readonly<Record<TableDamage["part"], string>> = {
 };
 
 /**
- * Checks table `number` at `path`, also against the manifest's metadata if there is any. `progress` gets the number
- * of bytes read since its last call. Throws `FileError` and `NEWER`.
+ * Checks table `number` at `path`, also against the manifest's metadata if there is any. `progress` gets the
+ * number of bytes read since its last call. Throws `FileError` and `NEWER`.
  */
 export function verifyTable(
   fs: FileSystem,

@@ -1,6 +1,6 @@
 /**
- * Checks a whole store without changing it: `CURRENT`, the manifest, every table, every log file, and whether they
- * fit together. It continues behind damage, so one run reports all problems.
+ * Checks a whole store without changing it: `CURRENT`, the manifest, every table, every log file, and whether
+ * they fit together. It continues behind damage, so one run reports all problems.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
@@ -16,7 +16,10 @@ import type { Problem } from "./problem.ts";
 import { attempt } from "./table-survey.ts";
 import { verifyTable } from "./verify-table.ts";
 
-/** Receives the progress of long work: the total number of bytes to read, then the bytes read since the last call. */
+/**
+ * Receives the progress of long work: the total number of bytes to read, then the bytes read since the last
+ * call.
+ */
 export interface Progress {
   begin(totalBytes: number): void;
   advance(bytes: number): void;
@@ -182,7 +185,9 @@ function verifyLogs(
   progress: Progress,
 ): number {
   let count = 0;
-  /** The end of the newest log file. Earlier files were reused, and may have anything behind their records. */
+  /**
+   * The end of the newest log file. Earlier files were reused, and may have anything behind their records.
+   */
   let tail: string | undefined;
   const found: Problem[] = [];
   // Without a manifest, the log's first file says up to which record everything is in tables.

@@ -1,4 +1,7 @@
-/** Writes the keys and functions of a running cluster into a file. It reads them one after another, not at one moment. */
+/**
+ * Writes the keys and functions of a running cluster into a file. It reads them one after another, not at one
+ * moment.
+ */
 import { dirname } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";

@@ -9,7 +9,10 @@ import { type Chunk, chunksOf, scoreText } from "../values.ts";
 import type { Output } from "./output.ts";
 
 export const EXPORT_FORMAT = "flotilla-export";
-/** An export has the lowest version that holds its data, so that earlier programs read it if they can, and refuse it otherwise. */
+/**
+ * An export has the lowest version that holds its data, so that earlier programs read it if they can, and
+ * refuse it otherwise.
+ */
 export const EXPORT_VERSIONS = { first: 1, withFieldDeadlines: 2 } as const;
 
 const BUFFERED_CHARACTERS = 256 * 1024;

@@ -3,15 +3,19 @@ import type { FileHandle } from "../../env/env.ts";
 import type { KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
 import type { Job } from "../job.ts";
 
-/** Starts to write a format into a new, empty file. The exporter syncs, closes and renames the file, or removes it after a failure. */
+/**
+ * Starts to write a format into a new, empty file. The exporter syncs, closes and renames the file, or
+ * removes it after a failure.
+ */
 export type OutputFormat = (file: FileHandle, job: Job) => Output;
 
 export interface Output {
   /** Why the format cannot hold a keyspace other than the default one; `undefined`: it can. */
   reasonToOmit(keyspace: Keyspace): string | undefined;
   /**
-   * Libraries come first. Then each keyspace, the default one first, has a `KeyspaceItem` and its keys. If reading `Parts` throws, the
-   * output takes back what it has written of that key and throws the same error; the exporter may then go on.
+   * Libraries come first. Then each keyspace, the default one first, has a `KeyspaceItem` and its keys. If
+   * reading `Parts` throws, the output takes back what it has written of that key and throws the same error;
+   * the exporter may then go on.
    */
   write(item: KeyItem | KeyspaceItem | LibraryItem): void | Promise<void>;
   /** Writes the end of the file, and all that is buffered. */

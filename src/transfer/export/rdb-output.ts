@@ -1,6 +1,7 @@
 /**
- * Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later and Valkey load. If a field of a
- * hash has a deadline, the file gets version 12 of Redis 7.4 when it is finished.
+ * Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later
+ * and Valkey load. If a field of a hash has a deadline, the file gets version 12 of Redis 7.4 when it is
+ * finished.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
@@ -66,7 +67,10 @@ export class RdbOutput implements Output {
     } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
   }
 
-  /** The version and the counts are filled in afterwards, so the checksum comes from a second pass over the file. */
+  /**
+   * The version and the counts are filled in afterwards, so the checksum comes from a second pass over the
+   * file.
+   */
   async finish(): Promise<void> {
     const { progress } = this.#job;
     const checkpoint = checkpoints(this.#job);
@@ -106,7 +110,10 @@ export class RdbOutput implements Output {
     writeString(this.#buffer, key);
   }
 
-  /** The first part decides the `type`. If only a later part of a hash has deadlines, the hash is read again and written with their type. */
+  /**
+   * The first part decides the `type`. If only a later part of a hash has deadlines, the hash is read again
+   * and written with their type.
+   */
   async #writeCollection(
     item: KeyItem,
     parts: AsyncIterable<Collection> | Iterable<Collection>,

@@ -62,7 +62,10 @@ export async function readCollection(
   return value.type === "string" ? value : dumped;
 }
 
-/** Clients may change the key between any two requests. The parts are still a valid value, or the iteration throws. */
+/**
+ * Clients may change the key between any two requests. The parts are still a valid value, or the iteration
+ * throws.
+ */
 export async function* pagesOf(
   job: Job,
   client: CommandSender,
@@ -146,7 +149,10 @@ async function* scanned(
   } while (cursor !== "0");
 }
 
-/** Adds the deadlines to the pages of a hash, and leaves out the fields that have expired or were deleted since the scan. */
+/**
+ * Adds the deadlines to the pages of a hash, and leaves out the fields that have expired or were deleted
+ * since the scan.
+ */
 async function* withDeadlines(
   job: Job,
   run: Run,

@@ -51,7 +51,10 @@ export async function withActiveTimes(
   return { type: "parts", parts: parts() };
 }
 
-/** Reads the groups first, and leaves out later entries. So a consumer may get an entry again, but misses none. */
+/**
+ * Reads the groups first, and leaves out later entries. So a consumer may get an entry again, but misses
+ * none.
+ */
 export async function* streamParts(
   job: Job,
   client: CommandSender,
@@ -105,7 +108,8 @@ async function readGroup(job: Job, client: CommandSender, key: Uint8Array, info:
       .map(consumerOf)
       .map((one) => [nameOfBytes(one.name), one]),
   );
-  // XPENDING has only idle times. Each page begins with an entry whose delivery time is known, which gives the node's exact time.
+  // XPENDING has only idle times. Each page begins with an entry whose delivery time is known, which gives
+  // the node's exact time.
   let [known] = field<PendingRow[]>(info, "pending");
   for (let isFirst = true; known !== undefined; isFirst = false) {
     const [start, , startMs]: PendingRow = known;

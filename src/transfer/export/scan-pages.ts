@@ -18,8 +18,8 @@ export interface ScannedKeys {
 }
 
 /**
- * Reads a keyspace one Raft group after another, and continues behind the last key after a failover or split. The client's own scan merges all
- * groups, and would hold megabytes for each.
+ * Reads a keyspace one Raft group after another, and continues behind the last key after a failover or split.
+ * The client's own scan merges all groups, and would hold megabytes for each.
  */
 export async function* scanPages(
   { job, client, settings, prefix }: ScannedKeys,

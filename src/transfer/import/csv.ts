@@ -1,4 +1,6 @@
-/** CSV with a header, as spreadsheets and databases write it. Each row is a string, or a hash of its cells. */
+/**
+ * CSV with a header, as spreadsheets and databases write it. Each row is a string, or a hash of its cells.
+ */
 import { type CsvError, Parser } from "csv-parse";
 import { parse } from "csv-parse/sync";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -30,7 +32,10 @@ const DELIMITERS = [",", ";", "\t", "|"];
 const HEADER_LINES_MAX = 50;
 const HEADER_CHARACTERS_MAX = 64 * 1024;
 const ROW_BYTES_MAX = 4 * VALUE_BYTES_MAX;
-/** As many as a spreadsheet has columns. Further delimiters count as text, so that the limit of a row applies to them. */
+/**
+ * As many as a spreadsheet has columns. Further delimiters count as text, so that the limit of a row applies
+ * to them.
+ */
 const EXTRA_CELLS_MAX = 16_384;
 /** The label of a row that a spreadsheet adds below the data. */
 const TOTALS =
@@ -60,8 +65,8 @@ export async function* csvSource(
 }
 
 /**
- * The header is the first line that has both columns, with any delimiter. That of whole rows has the column of the keys and any other.
- * Lines above it are titles.
+ * The header is the first line that has both columns, with any delimiter. That of whole rows has the column
+ * of the keys and any other. Lines above it are titles.
  */
 function findHeader(start: string, options: SourceOptions): Header {
   const { keyColumn = "key", valueColumn = "value", delimiter, hasWholeRows } = options;
@@ -199,7 +204,10 @@ async function* readRows(
     );
 }
 
-/** The lenient parser ends an unclosed cell at the next quote, which may be many rows later. It then keeps the opening quote. */
+/**
+ * The lenient parser ends an unclosed cell at the next quote, which may be many rows later. It then keeps the
+ * opening quote.
+ */
 function hasSwallowedRows(cell: string, raw: string): boolean {
   return cell.startsWith('"') && /[\r\n]/.test(cell) && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
 }

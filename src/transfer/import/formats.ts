@@ -6,7 +6,10 @@ import type { Source } from "./source.ts";
 export interface ImportFormat {
   /** The value of `--format`. */
   readonly name: string;
-  /** The locations that have this format unless `--format` says otherwise. The first format that matches counts. */
+  /**
+   * The locations that have this format unless `--format` says otherwise. The first format that matches
+   * counts.
+   */
   readonly pattern: RegExp;
   readonly source: Source;
 }

@@ -1,6 +1,7 @@
 /**
- * Writes the items of a source into a running cluster. Strings and small collections are pipelined. A large collection is built under another
- * name and then renamed, so every key appears whole, and an import that was interrupted can simply run again.
+ * Writes the items of a source into a running cluster. Strings and small collections are pipelined. A large
+ * collection is built under another name and then renamed, so every key appears whole, and an import that was
+ * interrupted can simply run again.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";

@@ -11,14 +11,20 @@ const LABEL = /^\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:/;
 const UNEXPECTED_FIELDS_MAX = 100;
 
 /**
- * The fields of one JSON record, by their `plainName`. The constructor and the methods throw `Refusal`. A long record may have millions of
- * fields, so only the expected ones and the first others are kept.
+ * The fields of one JSON record, by their `plainName`. The constructor and the methods throw `Refusal`. A
+ * long record may have millions of fields, so only the expected ones and the first others are kept.
  */
 export class JsonFields {
   readonly names: readonly string[];
-  /** In a long record, has an empty array in the place of each long value and of each unexpected array or object. */
+  /**
+   * In a long record, has an empty array in the place of each long value and of each unexpected array or
+   * object.
+   */
   readonly #json: string;
-  /** The texts of the long values, by the names of their fields. They are parsed only if they are used and not oversized. */
+  /**
+   * The texts of the long values, by the names of their fields. They are parsed only if they are used and not
+   * oversized.
+   */
   #long: Map<string, string> | undefined;
   readonly #record: Readonly<Record<string, unknown>>;
   readonly #plainNames: readonly string[];
@@ -61,7 +67,10 @@ export class JsonFields {
     return exactValue(json, DEPTHS[type]!);
   }
 
-  /** Like `exact` for a collection. A long one comes in several parts, because its elements need far more memory than its text. */
+  /**
+   * Like `exact` for a collection. A long one comes in several parts, because its elements need far more
+   * memory than its text.
+   */
   *exactParts(name: string, type: string): Generator<unknown, void> {
     const long = this.#longText(name);
     if (long === undefined) return yield this.exact(name, type);
@@ -112,7 +121,10 @@ export function checkedFieldOf(member: string): [name: string, json: string] {
   return [parse(label[1]!) as string, member.slice(label[0].length).trim()];
 }
 
-/** The text of a field that is stored as one string. `JsonFields` does not check a long value, so this does. Throws `Refusal`. */
+/**
+ * The text of a field that is stored as one string. `JsonFields` does not check a long value, so this does.
+ * Throws `Refusal`.
+ */
 export function checkedValue(json: string): string {
   if (!isLong(json)) return json;
   refuseOversized(json, 0);

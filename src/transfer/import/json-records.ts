@@ -1,4 +1,7 @@
-/** Turns JSON records into items. A large collection has several records, each but the last with `"more": true`. */
+/**
+ * Turns JSON records into items. A large collection has several records, each but the last with `"more":
+ * true`.
+ */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { equalBytes } from "../../lib/bytes.ts";

@@ -42,7 +42,10 @@ function hasValue({ json }: JsonRecord): boolean {
   }
 }
 
-/** `hasNames`: the records are the fields of an object, whose names are the keys unless `--key-column` names another field. */
+/**
+ * `hasNames`: the records are the fields of an object, whose names are the keys unless `--key-column` names
+ * another field.
+ */
 export async function* rows(
   job: Job,
   pages: Pages,

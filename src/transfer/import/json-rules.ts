@@ -7,7 +7,10 @@ import { bytesOf } from "./json-values.ts";
 import type { SourceOptions } from "./source.ts";
 import { expiryOf } from "./time-to-live.ts";
 
-/** The rules for keys, nulls and times to live in one JSON file. A result that may surprise the user causes a notice at its first line. */
+/**
+ * The rules for keys, nulls and times to live in one JSON file. A result that may surprise the user causes a
+ * notice at its first line.
+ */
 export class JsonRules {
   readonly omitsNulls: boolean;
   omittedNulls = 0;

@@ -1,4 +1,7 @@
-/** Finds oversized values in JSON text before it is parsed: `JSON.parse` needs seconds and gigabytes for millions of small arrays. */
+/**
+ * Finds oversized values in JSON text before it is parsed: `JSON.parse` needs seconds and gigabytes for
+ * millions of small arrays.
+ */
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { Refusal } from "../items.ts";
 import { spansOf } from "./json-text.ts";
@@ -23,7 +26,10 @@ export function* longValuesOf(json: string): Generator<string, void> {
   }
 }
 
-/** Throws `Oversized` if the `exactValue` of an array or object would have a text that is longer than a value may be. */
+/**
+ * Throws `Oversized` if the `exactValue` of an array or object would have a text that is longer than a value
+ * may be.
+ */
 export function refuseOversized(json: string, depth: number, what = "the value"): void {
   if (depth > 0) {
     for (const inner of longValuesOf(json))

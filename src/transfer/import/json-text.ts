@@ -6,13 +6,18 @@ const COMMA = 0x2c;
 const SLICE_CHARACTERS = 256 * 1024;
 const STRING_OR_SPACE = /\s+|"/g;
 
-/** Finds the ends of the members of one array or object, whose text may come in pieces. It does not validate them. */
+/**
+ * Finds the ends of the members of one array or object, whose text may come in pieces. It does not validate
+ * them.
+ */
 export class MemberScanner {
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
 
-  /** The index of the next comma between members or of the closing bracket; -1: there is none in this piece. */
+  /**
+   * The index of the next comma between members or of the closing bracket; -1: there is none in this piece.
+   */
   next(text: string, from: number): number {
     for (let at = from; at < text.length; at++) {
       const code = text.charCodeAt(at);

@@ -36,8 +36,8 @@ export function isExact(value: unknown, depth: number, type = ""): boolean {
 }
 
 /**
- * Parses `depth` levels of valid JSON, and makes objects arrays of pairs. Below that, a string, null or `{"base64": "..."}` is parsed, and any other
- * value becomes its text.
+ * Parses `depth` levels of valid JSON, and makes objects arrays of pairs. Below that, a string, null or
+ * `{"base64": "..."}` is parsed, and any other value becomes its text.
  */
 export function exactValue(json: string, depth: number): unknown {
   if (depth > 0 && json.startsWith("["))
@@ -53,7 +53,10 @@ export function bytesOf(value: unknown): Uint8Array {
   return bytesFromJson(value === null ? "null" : value) ?? unexpected("valid Unicode or base64", value);
 }
 
-/** `stream`: the counters and groups of a stream, if the record has them. `keeps` selects the elements, and the fields by their values. */
+/**
+ * `stream`: the counters and groups of a stream, if the record has them. `keeps` selects the elements, and
+ * the fields by their values.
+ */
 export function collectionOf(type: string, value: unknown, stream: unknown, keeps: Keeps): Collection {
   if (type === "list" || type === "set") return { type, elements: arrayOf(value).filter(keeps).map(bytesOf) };
   if (type === "hash") {

@@ -1,4 +1,7 @@
-/** JSON Lines, and JSON with an array of records or an object of keys. The content tells them apart, and all are read piece by piece. */
+/**
+ * JSON Lines, and JSON with an array of records or an object of keys. The content tells them apart, and all
+ * are read piece by piece.
+ */
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -45,7 +48,10 @@ function hasSecondLine(text: string): boolean {
   return (text.includes("\n") || text.includes("\r")) && /\S[ \t]*[\r\n]\s*\S/.test(text);
 }
 
-/** The rows of a file with one object are its first array of objects, as in `{"users": [...]}`, or else its fields. */
+/**
+ * The rows of a file with one object are its first array of objects, as in `{"users": [...]}`, or else its
+ * fields.
+ */
 async function* rowsOfObject(
   file: AsyncGenerator<string, void>,
   job: Job,

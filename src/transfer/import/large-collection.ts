@@ -63,8 +63,9 @@ export function warnOfWrongLength(job: Job, key: Uint8Array, { wrongLength }: Rd
 }
 
 /**
- * Creates a stream that has only the groups. No command but RESTORE sets the times of consumers, or makes a deleted entry pending. Sources know
- * the groups only after the entries, so those are copied afterwards. `false`: RESTORE is forbidden, or the groups exceed its limits.
+ * Creates a stream that has only the groups. No command but RESTORE sets the times of consumers, or makes a
+ * deleted entry pending. Sources know the groups only after the entries, so those are copied afterwards.
+ * `false`: RESTORE is forbidden, or the groups exceed its limits.
  */
 async function restoreGroups(staging: StagingKey, { groups }: RdbStreamState): Promise<boolean> {
   const state = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: 0, groups };

@@ -6,7 +6,10 @@ const KEYS_MAX = 1_000_000;
 const SLOTS = 2 ** 21;
 const NOTICES_MAX = 20;
 
-/** Reports the keys that a text file repeats. To bound its memory, it keeps only 64-bit hashes, and forgets them after `KEYS_MAX` keys. */
+/**
+ * Reports the keys that a text file repeats. To bound its memory, it keeps only 64-bit hashes, and forgets
+ * them after `KEYS_MAX` keys.
+ */
 export class RepeatedKeys {
   readonly #job: Job;
   /** A hash table with linear probing, in which line 0 marks a free slot. */

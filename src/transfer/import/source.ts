@@ -2,8 +2,9 @@ import type { Item } from "../items.ts";
 import type { Job } from "../job.ts";
 
 /**
- * Reads a file or a server. A source begins its own phase of `job.progress`, and throws `JobError` or `FileError` if it cannot go on. The
- * importer ends the iteration early after a failure, so a source closes its resources in `finally`.
+ * Reads a file or a server. A source begins its own phase of `job.progress`, and throws `JobError` or
+ * `FileError` if it cannot go on. The importer ends the iteration early after a failure, so a source closes
+ * its resources in `finally`.
  */
 export type Source = (
   location: string,
@@ -30,7 +31,10 @@ export interface SourceOptions {
   readonly encoding?: string | undefined;
 }
 
-/** Whether a file without a column `value` is imported in whole rows: the user has named only the column of the keys. */
+/**
+ * Whether a file without a column `value` is imported in whole rows: the user has named only the column of
+ * the keys.
+ */
 export function mayHaveRows({ keyColumn, valueColumn }: SourceOptions): boolean {
   return keyColumn !== undefined && valueColumn === undefined;
 }

@@ -16,12 +16,17 @@ type RedisCommand = readonly CommandArgument[];
 /** An import that is killed leaves its staging key behind for this long. */
 const LIFETIME_MS = 10 * 60_000;
 const PREFIX_BYTES_MAX = 256;
-/** Each deadline needs its own command. The last of thousands would time out on a busy node, again and again. */
+/**
+ * Each deadline needs its own command. The last of thousands would time out on a busy node, again and again.
+ */
 const DEADLINES_IN_FLIGHT = 250;
 /** No hash takes this long to write, whatever the clocks of the nodes show. */
 const WRITING_MS_MAX = 24 * 60 * 60_000;
 
-/** A key in which a collection grows until it is complete. Other clients never see a part of the collection under its real name. */
+/**
+ * A key in which a collection grows until it is complete. Other clients never see a part of the collection
+ * under its real name.
+ */
 export class StagingKey {
   readonly key: Uint8Array;
   length = 0;
@@ -91,7 +96,10 @@ export class StagingKey {
     await this.#client.delete(this.key).catch(() => undefined);
   }
 
-  /** Adds the elements from `from` on; only lists and streams may begin after the first. Resolves with the number of new members. */
+  /**
+   * Adds the elements from `from` on; only lists and streams may begin after the first. Resolves with the
+   * number of new members.
+   */
   #add(chunk: Chunk, from: number): Promise<unknown> | undefined {
     const send = (name: string, args: RedisCommand): Promise<unknown> =>
       this.#client.commandBytes([name, this.key, ...args]);
@@ -139,8 +147,8 @@ export class StagingKey {
   }
 
   /**
-   * Uses a transaction, because an entry that a failover has left out cannot be added later. Resolves with an error, which does not matter if an
-   * earlier attempt has added the entries.
+   * Uses a transaction, because an entry that a failover has left out cannot be added later. Resolves with an
+   * error, which does not matter if an earlier attempt has added the entries.
    */
   async #addEntries(entries: readonly RdbEntry[]): Promise<FlotillaError | undefined> {
     const name = utf8("XADD");
@@ -159,8 +167,8 @@ export class StagingKey {
 }
 
 /**
- * The name begins like the key, so that a user's key patterns allow it, and has the same slot, so that RENAME moves no data. It is the same in
- * each run, so the next run removes a leftover.
+ * The name begins like the key, so that a user's key patterns allow it, and has the same slot, so that RENAME
+ * moves no data. It is the same in each run, so the next run removes a leftover.
  */
 export function stagingName(key: Uint8Array): Uint8Array {
   const slot = slotOf(key);

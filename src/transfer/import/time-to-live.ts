@@ -9,7 +9,10 @@ const SECONDS_MAX = 999_999_999;
 /** -1 is the reply of `TTL` for a key that does not expire. */
 const NEVER = /^(-1(\.00?)?|null)?$/i;
 
-/** The expiry time for a cell of `--ttl-column`. Throws `Refusal`, also for 0, which means "never" to some programs and "now" to others. */
+/**
+ * The expiry time for a cell of `--ttl-column`. Throws `Refusal`, also for 0, which means "never" to some
+ * programs and "now" to others.
+ */
 export function expiryOf(cell: string, job: Job): number | undefined {
   const text = cell.trim();
   if (NEVER.test(text)) return undefined;

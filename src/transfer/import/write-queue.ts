@@ -13,7 +13,10 @@ interface Round {
   done?: Promise<void>;
 }
 
-/** Collects small writes into rounds, and keeps a few rounds in flight. Writes of one key take effect in their order. */
+/**
+ * Collects small writes into rounds, and keeps a few rounds in flight. Writes of one key take effect in their
+ * order.
+ */
 export class WriteQueue {
   readonly #settings: WriteSettings;
   /** A source may alternate between keyspaces, so each has its own round. The limits apply to their sum. */
@@ -89,7 +92,10 @@ export class WriteQueue {
   }
 }
 
-/** The work of a write for the leader, in strings. If each RESTORE counted as one, the last of a round would wait beyond its timeout. */
+/**
+ * The work of a write for the leader, in strings. If each RESTORE counted as one, the last of a round would
+ * wait beyond its timeout.
+ */
 function weightOf({ value }: SmallWrite): number {
   return value instanceof Uint8Array ? 1 : 8 + value.payload.length / 32;
 }

@@ -1,4 +1,7 @@
-/** Reads each applied entry of the data groups once, straight from the Raft log of any replica, and follows splits. */
+/**
+ * Reads each applied entry of the data groups once, straight from the Raft log of any replica, and follows
+ * splits.
+ */
 import { type GroupId, groupOfShard, logIndex, shardId } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
@@ -36,7 +39,10 @@ export class AppliedLogs {
       });
   }
 
-  /** To be called after each turn of a node and before it sends anything, so that no client learns of a write first. */
+  /**
+   * To be called after each turn of a node and before it sends anything, so that no client learns of a write
+   * first.
+   */
   observe(machine: SimulatedMachine): void {
     const { components } = machine;
     if (components === undefined) return;

@@ -1,10 +1,14 @@
 /**
- * The invariants of transactions across groups. The checks read the applied logs, and keep a lock table of their own:
+ * The invariants of transactions across groups. The checks read the applied logs, and keep a lock table of
+ * their own:
  *
- * - A shard accepts no lock and no `finish` of a batch after it has finished that batch, or has heard of a later one.
+ * - A shard accepts no lock and no `finish` of a batch after it has finished that batch, or has heard of a
+ *   later one.
  * - Only a `finish` changes a locked key.
- * - Each shard applies its part of a committed batch exactly once, while it still holds the locks of those keys. It applies no other parts.
- * - The log time of a commit is not before that of its locks, and not after that of any `finish`. Backups rely on that.
+ * - Each shard applies its part of a committed batch exactly once, while it still holds the locks of those
+ *   keys. It applies no other parts.
+ * - The log time of a commit is not before that of its locks, and not after that of any `finish`. Backups
+ *   rely on that.
  * - In the end, no lock, commit record or waiting request remains.
  */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * Collects the records that replicas have applied, straight from their Raft logs. Watchers and restored clusters are compared with
- * these, so this file uses no code of the change feed or of backups.
+ * Collects the records that replicas have applied, straight from their Raft logs. Watchers and restored
+ * clusters are compared with these, so this file uses no code of the change feed or of backups.
  */
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -9,7 +9,10 @@ import { AppliedLogs, type EntryPlace } from "./applied-logs.ts";
 export interface CommittedWrite extends Readonly<EntryPlace> {
   /** The place among all writes. It rises along each group's log, and from a parent to its child. */
   readonly number: number;
-  /** When the write was decided: the log time of the commit for a part of a transaction across groups, and otherwise `timeMs`. */
+  /**
+   * When the write was decided: the log time of the commit for a part of a transaction across groups, and
+   * otherwise `timeMs`.
+   */
   readonly commitMs: number;
   readonly revision: number;
   readonly mutations: readonly Mutation[];

@@ -1,7 +1,7 @@
 /**
- * The part of a machine's Raft log that survives any power loss: synced records in segments whose names are durable. It
- * is read with the decoders of the file format, without the log store. The checks compare what a node promises to
- * others (votes, acknowledgements) with it.
+ * The part of a machine's Raft log that survives any power loss: synced records in segments whose names are
+ * durable. It is read with the decoders of the file format, without the log store. The checks compare what a
+ * node promises to others (votes, acknowledgements) with it.
  */
 import type { Term } from "../../../protocol/ids.ts";
 import { readItems } from "../../../src/replica/log/log-items.ts";
@@ -55,8 +55,8 @@ export class DurableGroup {
   }
 
   /**
-   * Removes all entries up to `index`, whose term is `term`. If the log has another term there, it removes the rest as
-   * well.
+   * Removes all entries up to `index`, whose term is `term`. If the log has another term there, it removes
+   * the rest as well.
    */
   compact(index: number, term: number): void {
     if (index < this.compacted) return;

@@ -1,9 +1,9 @@
 /**
- * Checks elections by the messages that nodes send. A candidate has the pre-votes of a majority (thesis §9.6), or the
- * leader told it to campaign (§3.10). A leader has the votes of a majority, of both voter sets in a joint configuration
- * (§4.3). A leader changes the members only after it has committed an entry of its own term (§4.1, with its
- * correction). With leases, a follower that has confirmed a read round helps no other node to be elected while a lease
- * may depend on that (§6.4.1), even if it restarts.
+ * Checks elections by the messages that nodes send. A candidate has the pre-votes of a majority (thesis
+ * §9.6), or the leader told it to campaign (§3.10). A leader has the votes of a majority, of both voter sets
+ * in a joint configuration (§4.3). A leader changes the members only after it has committed an entry of its
+ * own term (§4.1, with its correction). With leases, a follower that has confirmed a read round helps no
+ * other node to be elected while a lease may depend on that (§6.4.1), even if it restarts.
  *
  * A violation of these rules does harm only in rare histories, so the rules themselves are checked.
  */
@@ -29,8 +29,8 @@ export interface ElectionChecksOptions {
 }
 
 /**
- * How long a promise to the leader holds: 441 ms with the default timings by the follower's clock, less if that clock
- * is as fast as allowed.
+ * How long a promise to the leader holds: 441 ms with the default timings by the follower's clock, less if
+ * that clock is as fast as allowed.
  */
 const PROMISE_MS = 400;
 

@@ -3,10 +3,11 @@ import type { Operation } from "../../support/history.ts";
 /** The log's times are whole milliseconds. */
 const ROUNDING_MS = 1;
 /**
- * Checks when values with a time to live expire. Deadlines are times of the shard's log, which come from the wall clock
- * of its leader. If all wall clocks of a run agree, or a majority of them, a value exists until its time to live is over.
- * Then it is gone as soon as the log's time has passed the deadline, which the next write to the shard ensures. If more
- * wall clocks were set during the run, a value may expire at any time, but only once.
+ * Checks when values with a time to live expire. Deadlines are times of the shard's log, which come from the
+ * wall clock of its leader. If all wall clocks of a run agree, or a majority of them, a value exists until
+ * its time to live is over. Then it is gone as soon as the log's time has passed the deadline, which the next
+ * write to the shard ensures. If more wall clocks were set during the run, a value may expire at any time,
+ * but only once.
  */
 export class ExpiryChecks {
   /** Whether the nodes agree on the time during the whole run. */
@@ -22,8 +23,8 @@ export class ExpiryChecks {
   }
 
   /**
-   * For a put with a time to live: an operation for the history that deletes just this value, at an unknown time after
-   * the deadline.
+   * For a put with a time to live: an operation for the history that deletes just this value, at an unknown
+   * time after the deadline.
    */
   goneOf(put: Operation): Operation | undefined {
     const { action, outcome, invokedAt, returnedAt } = put;
@@ -41,8 +42,8 @@ export class ExpiryChecks {
   }
 
   /**
-   * Finds reads of values that must have expired, because their shard had a write after the deadline. `shardOf` maps a
-   * key to its shard.
+   * Finds reads of values that must have expired, because their shard had a write after the deadline.
+   * `shardOf` maps a key to its shard.
    */
   faultsOf(history: readonly Operation[], shardOf: (key: string) => number): string[] {
     const writes = new Map<number, Operation[]>();

@@ -1,4 +1,6 @@
-/** Everything that the checks know about one Raft group, from all its members. Nothing in it may ever change. */
+/**
+ * Everything that the checks know about one Raft group, from all its members. Nothing in it may ever change.
+ */
 export class GroupHistory {
   /** For messages. */
   readonly name: string;
@@ -24,7 +26,10 @@ export class GroupHistory {
     this.name = name;
   }
 
-  /** Begins the history of a child: it shares the entries up to the split at `index`, and the leader of that entry's term. */
+  /**
+   * Begins the history of a child: it shares the entries up to the split at `index`, and the leader of that
+   * entry's term.
+   */
   inherit(parent: GroupHistory, index: number): void {
     const term = parent.committedTerm(index)!;
     this.origin = { index, term };
@@ -71,7 +76,9 @@ export class GroupHistory {
     return this.#entriesSent.get(inTerm)?.get(index);
   }
 
-  /** Describes a contradiction between this entry and what is known about it. `undefined` if there is none. */
+  /**
+   * Describes a contradiction between this entry and what is known about it. `undefined` if there is none.
+   */
   entryProblem(
     index: number,
     term: number,
@@ -90,7 +97,10 @@ export class GroupHistory {
     return `entry ${key} follows on one of term ${prevTerm}; it was term ${known.prevTerm}`;
   }
 
-  /** Describes a contradiction between these members and what is known about them. `undefined` if there is none. */
+  /**
+   * Describes a contradiction between these members and what is known about them. `undefined` if there is
+   * none.
+   */
   membersProblem(index: number, term: number, members: string): string | undefined {
     const key = `${index} of term ${term}`;
     const known = this.#members.get(key) ?? members;

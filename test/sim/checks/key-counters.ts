@@ -16,7 +16,10 @@ interface Counts {
 
 const KEYS = new EngineKeys();
 
-/** Each counter advances by at most `entries`, so that writes and faults meet unfinished ones too. Returns the problems. */
+/**
+ * Each counter advances by at most `entries`, so that writes and faults meet unfinished ones too. Returns the
+ * problems.
+ */
 export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entries: number): string[] {
   if (machine.hasBadDisk || machine.describe(shard, 0) === undefined) return [];
   const { host, engine } = machine.components!;

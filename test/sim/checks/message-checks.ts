@@ -1,8 +1,9 @@
 /**
- * Compares the messages of a node with its disk and with earlier messages. A vote must be durable before it is sent,
- * and a node has one vote per term (Raft §5.2, and figure 2: "updated on stable storage before responding"). An
- * acknowledged entry must be durable, and equal to the leader's entry at that index (§5.3). A node reports the members
- * of a group only after they are committed, because a node that is no longer a member may delete its data.
+ * Compares the messages of a node with its disk and with earlier messages. A vote must be durable before it
+ * is sent, and a node has one vote per term (Raft §5.2, and figure 2: "updated on stable storage before
+ * responding"). An acknowledged entry must be durable, and equal to the leader's entry at that index (§5.3).
+ * A node reports the members of a group only after they are committed, because a node that is no longer a
+ * member may delete its data.
  */
 import { type GroupId, groupOfShard, shardId } from "../../../protocol/ids.ts";
 import type {

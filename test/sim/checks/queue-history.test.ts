@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
 import { problemOfQueue, type QueueOperation } from "./queue-history.ts";
 
-/** Each step is a kind, its elements, and `?` for an unknown outcome or `!` for a refusal. The steps do not overlap. */
+/**
+ * Each step is a kind, its elements, and `?` for an unknown outcome or `!` for a refusal. The steps do not
+ * overlap.
+ */
 function problemOf(steps: string, queued = "", kept = ""): string | undefined {
   const history = steps.split(", ").map((step, at): QueueOperation => {
     const [kind, elements = ""] = step.replace(/[?!]/, "").split(" ");

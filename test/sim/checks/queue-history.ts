@@ -1,8 +1,14 @@
-/** Checks the history of a queue whose elements are unique: none is lost, none is delivered twice, and they keep their order. */
+/**
+ * Checks the history of a queue whose elements are unique: none is lost, none is delivered twice, and they
+ * keep their order.
+ */
 import type { Outcome } from "../clients/redis-loops.ts";
 
 export interface QueueOperation {
-  /** `take` removes at most one element. `keep` does so too, and leaves it in a second list or among a stream's pending entries. */
+  /**
+   * `take` removes at most one element. `keep` does so too, and leaves it in a second list or among a
+   * stream's pending entries.
+   */
   readonly kind: "push" | "take" | "keep";
   /** In the order of the command or reply. Empty for a pop without an acknowledged result. */
   readonly elements: readonly string[];
@@ -79,7 +85,10 @@ function problemOfOrder(all: readonly Element[], queued: readonly string[]): str
   return undefined;
 }
 
-/** Each element that left the queue undelivered needs its own pop of unknown outcome, sent before any later element was delivered. */
+/**
+ * Each element that left the queue undelivered needs its own pop of unknown outcome, sent before any later
+ * element was delivered.
+ */
 function problemOfLosses(
   losses: readonly Element[],
   unknownPops: readonly QueueOperation[],

@@ -1,10 +1,12 @@
 /**
- * Checks what clients saw of leaderless keyspaces, where reads and writes asked a majority of the replicas (R + W > N).
+ * Checks what clients saw of leaderless keyspaces, where reads and writes asked a majority of the replicas (R
+ * + W > N).
  *
- * That is less than linearizability: a write that the client library retries may take effect more than once, so a concurrent
- * write can be seen in between. But an acknowledged write is never lost, except to a later or a concurrent one, no read returns
- * what was replaced before it began, and no read returns something older than an earlier read did. That includes the session
- * guarantees: a client reads its own writes, and never goes back.
+ * That is less than linearizability: a write that the client library retries may take effect more than once,
+ * so a concurrent write can be seen in between. But an acknowledged write is never lost, except to a later or
+ * a concurrent one, no read returns what was replaced before it began, and no read returns something older
+ * than an earlier read did. That includes the session guarantees: a client reads its own writes, and never
+ * goes back.
  */
 
 /** `endedAt` is infinite for an unknown outcome: the write may still take effect. */
@@ -29,7 +31,9 @@ export interface RegisterRead extends Span {
 /** Every key is missing at first. */
 const NEVER_WRITTEN: RegisterWrite = { value: undefined, startedAt: -1, endedAt: -1 };
 
-/** What is wrong with the history of one key, or `undefined`. Writes that certainly did nothing are left out. */
+/**
+ * What is wrong with the history of one key, or `undefined`. Writes that certainly did nothing are left out.
+ */
 export function faultOfRegister(
   writes: readonly RegisterWrite[],
   reads: readonly RegisterRead[],
@@ -113,7 +117,9 @@ export function faultOfCounter(
   return undefined;
 }
 
-/** A put to a keyspace that keeps concurrent values. `replaces`: what its client had read, with the context. */
+/**
+ * A put to a keyspace that keeps concurrent values. `replaces`: what its client had read, with the context.
+ */
 export interface SiblingWrite extends Span {
   readonly value: string;
   readonly replaces: readonly string[];

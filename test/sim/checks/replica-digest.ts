@@ -12,8 +12,8 @@ export interface ReplicaDigest {
 const KEYS = new EngineKeys();
 
 /**
- * Hashes the replicated state of a shard, including what clients cannot read: deadlines, revisions, sessions and their stored replies.
- * `undefined`: the node has no replica of the shard.
+ * Hashes the replicated state of a shard, including what clients cannot read: deadlines, revisions, sessions
+ * and their stored replies. `undefined`: the node has no replica of the shard.
  */
 export function digestOfReplica({ host, engine }: Components, shard: ShardId): ReplicaDigest | undefined {
   const replica = host.replicaOf(shard);

@@ -1,12 +1,14 @@
 /**
  * The invariants of groups that serve several shards and split:
  *
- * - The ranges of a node's replicas are disjoint, and each is the range of its group at the applied index. So only one group applies writes to
- *   a shard at any index.
- * - All replicas of a child start from the same state. A shard's index, term, revision and log time never fall.
+ * - The ranges of a node's replicas are disjoint, and each is the range of its group at the applied index. So
+ *   only one group applies writes to a shard at any index.
+ * - All replicas of a child start from the same state. A shard's index, term, revision and log time never
+ *   fall.
  * - A node whose disk has a log of a child can rebuild that child without any other node.
  * - A configuration that follows a split does not count for the shards of the child.
- * - Until the cluster metadata has recorded a split, neither group changes its members, and the parent keeps the entry for all of them.
+ * - Until the cluster metadata has recorded a split, neither group changes its members, and the parent keeps
+ *   the entry for all of them.
  * - No group splits in a joint configuration, and a pinned one only by force.
  * - In the end, a node stores no keys of other shards than its own.
  */
@@ -40,7 +42,10 @@ export interface SplitChecksOptions {
   readonly fail: (problem: string) => void;
 }
 
-/** `replays`: a node applied a split again after a restart. `skips`: a replica with data passed a split by a snapshot. */
+/**
+ * `replays`: a node applied a split again after a restart. `skips`: a replica with data passed a split by a
+ * snapshot.
+ */
 export type SplitCounts = Record<"splits" | "replays" | "skips" | "pins", number>;
 
 interface KnownSplit {
@@ -99,7 +104,10 @@ export class SplitChecks {
     if (machine.components?.host.group(FIRST_GROUP)?.isPinned) this.counts.pins = 1;
   }
 
-  /** Called when a client has the reply to an atomic step over several shards. Only a group with all shards is pinned by it. */
+  /**
+   * Called when a client has the reply to an atomic step over several shards. Only a group with all shards is
+   * pinned by it.
+   */
   usedSeveralShards(what: string): void {
     const { pins, splits } = this.counts;
     if (pins === 0 && splits === 0 && this.#innerShards.size === this.#options.shards - 1)

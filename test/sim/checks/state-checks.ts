@@ -1,23 +1,27 @@
 /**
  * Checks of the replicas that must hold at any time, independent of clients:
  *
- * - A term has one leader (Raft §5.2), which has all entries committed in earlier terms (leader completeness, §5.4).
+ * - A term has one leader (Raft §5.2), which has all entries committed in earlier terms (leader completeness,
+ *   §5.4).
  *
- * - If two logs have an entry of the same term at the same index, they are equal up to there (log matching, §5.3).
+ * - If two logs have an entry of the same term at the same index, they are equal up to there (log matching,
+ *   §5.3).
  * Terms never decrease along a log.
  *
- * - A committed entry never changes, and all replicas commit the same entry at an index (state machine safety, §5.4.3).
+ * - A committed entry never changes, and all replicas commit the same entry at an index (state machine
+ *   safety, §5.4.3).
  * No replica commits more than a leader has, applies more than is committed, or takes back either.
  *
- * - The members are those of the last configuration entry (thesis §4.1). A leader is among them once they are committed
+ * - The members are those of the last configuration entry (thesis §4.1). A leader is among them once they are
+ *   committed
  * (§4.2.2).
  *
  * The checks run whenever something has happened to a node, and see what `cli log` shows.
  *
- * When a leader commits an entry, the disks of all voters are checked too: no voter without the entry may be able to
- * win an election. That is the purpose of a commit, and it takes more than a majority of disks with the entry (figure 8
- * of the paper). The entry that starts a joint configuration must be on a majority of the disks of both voter sets,
- * since voters without it count votes by the old set alone (thesis §4.3).
+ * When a leader commits an entry, the disks of all voters are checked too: no voter without the entry may be
+ * able to win an election. That is the purpose of a commit, and it takes more than a majority of disks with
+ * the entry (figure 8 of the paper). The entry that starts a joint configuration must be on a majority of the
+ * disks of both voter sets, since voters without it count votes by the old set alone (thesis §4.3).
  */
 import { levelOf } from "../../../protocol/features.ts";
 import { type GroupId, groupOfShard, type ShardId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
@@ -126,7 +130,9 @@ export class StateChecks {
     this.splits.applies(machine, group, index);
   }
 
-  /** The history of the latest group that serves a shard. It includes the entries of that group's ancestors. */
+  /**
+   * The history of the latest group that serves a shard. It includes the entries of that group's ancestors.
+   */
   #historyOf(shard: ShardId): GroupHistory {
     let group: number = groupOfShard(shard);
     while (group > 1 && this.#histories[group]!.commit === 0 && this.splits.isInnerShard(group - 1)) group--;
@@ -139,8 +145,8 @@ export class StateChecks {
   }
 
   /**
-   * Called when `machine` has answered a linearizable read without other nodes. `commit` is the shard's commit index
-   * when the read was sent: the machine must have applied that much (thesis §6.4).
+   * Called when `machine` has answered a linearizable read without other nodes. `commit` is the shard's
+   * commit index when the read was sent: the machine must have applied that much (thesis §6.4).
    */
   answeredRead(machine: SimulatedMachine, shard: ShardId, commit: number): void {
     const applied = machine.describe(shard, 0)?.appliedIndex;
@@ -151,9 +157,10 @@ export class StateChecks {
   }
 
   /**
-   * Called when `machine` has just answered a stale read of `shard`, and reported `ageMs` for its data. It must not lack
-   * an entry that was committed longer ago. Clocks may drift, and a machine does not notice short suspensions. A lagging node
-   * of the first release reports too little: it takes no ages, and the commit index that it is told for the newest.
+   * Called when `machine` has just answered a stale read of `shard`, and reported `ageMs` for its data. It
+   * must not lack an entry that was committed longer ago. Clocks may drift, and a machine does not notice
+   * short suspensions. A lagging node of the first release reports too little: it takes no ages, and the
+   * commit index that it is told for the newest.
    */
   answeredStaleRead(machine: SimulatedMachine, shard: ShardId, ageMs: number): void {
     if (machine.program.featureLevel < levelOf("commitAges").level) return;
@@ -176,7 +183,10 @@ export class StateChecks {
     this.#sessions.add(name);
   }
 
-  /** Compares a node's data of a shard with that of other replicas at the same index. Returns its digest, if it can be read now. */
+  /**
+   * Compares a node's data of a shard with that of other replicas at the same index. Returns its digest, if
+   * it can be read now.
+   */
   checkContent(machine: SimulatedMachine, shard: ShardId): string | undefined {
     const found = machine.digest(shard);
     if (found !== undefined && found.appliedIndex > 0)
@@ -184,7 +194,10 @@ export class StateChecks {
     return found?.digest;
   }
 
-  /** Checks the pages and the expiry index of a node's replica. Returns whether it has keys that the leader has yet to delete. */
+  /**
+   * Checks the pages and the expiry index of a node's replica. Returns whether it has keys that the leader
+   * has yet to delete.
+   */
   checkKeys(machine: SimulatedMachine, shard: ShardId): boolean {
     if (machine.hasBadDisk || machine.describe(shard, 0) === undefined) return false;
     const stored = checkStoredKeys(machine.components!, shard);

@@ -1,4 +1,7 @@
-/** The keys of a store, built from committed writes or read from a replica's engine, so that the two can be compared. */
+/**
+ * The keys of a store, built from committed writes or read from a replica's engine, so that the two can be
+ * compared.
+ */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
   isKeyMutation,

@@ -22,7 +22,9 @@ import { checkStoredTree } from "./stored-tree.ts";
 export interface StoredKeys {
   /** The first violation. */
   readonly problem: string | undefined;
-  /** Whether the log's time has passed a deadline in the expiry index. The leader must delete such a key soon. */
+  /**
+   * Whether the log's time has passed a deadline in the expiry index. The leader must delete such a key soon.
+   */
   readonly hasOverdueKeys: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Checks one collection as a replica stores it. It decodes the pages by itself, so that it shares no mistake with the tree. */
+/**
+ * Checks one collection as a replica stores it. It decodes the pages by itself, so that it shares no mistake
+ * with the tree.
+ */
 import { decodeHeader, headerBytesOf } from "../../../src/data/collection-header.ts";
 
 /** Bytes as Latin-1 text, which compares as the bytes do. */
@@ -39,7 +42,10 @@ export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number,
   if (type === "hash" && isSorted) checkDeadlines(items, Buffer.from(state));
 }
 
-/** A hash lists each field with a deadline twice more, by field and by deadline, and its state summarizes them. */
+/**
+ * A hash lists each field with a deadline twice more, by field and by deadline, and its state summarizes
+ * them.
+ */
 function checkDeadlines(items: readonly Item[], state: Buffer): void {
   const fields = new Set(items.map(([key]) => key).filter((key) => key < "\x80"));
   const byField = items.filter(([key]) => key[0] === "\x80");

@@ -1,7 +1,7 @@
 /**
- * Checks the events of one watcher against the committed writes. Each event must be the next change of its group that the watch selects.
- * The exact start of a watch is unknown until a group's first event: it lies between the call of `watch` and `ready`, and the listed
- * keys must be those just before that event.
+ * Checks the events of one watcher against the committed writes. Each event must be the next change of its
+ * group that the watch selects. The exact start of a watch is unknown until a group's first event: it lies
+ * between the call of `watch` and `ready`, and the listed keys must be those just before that event.
  */
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
@@ -20,7 +20,10 @@ export interface WatchedKeys {
   readonly shards: readonly ShardId[];
   readonly shardCount: number;
   readonly shardOf: (key: string) => ShardId;
-  /** Whether log time may get ahead of a node's wall clock. Events then have an earlier expiry time than the log. */
+  /**
+   * Whether log time may get ahead of a node's wall clock. Events then have an earlier expiry time than the
+   * log.
+   */
   readonly hasWrongClocks: boolean;
 }
 
@@ -116,7 +119,10 @@ export class WatchProgress {
     return this.isReady && [...this.#cursors].every(hasAll);
   }
 
-  /** Compares the watcher's copy, if it has one, with `keys`. Keys that had expired by `timeMs` may be missing. */
+  /**
+   * Compares the watcher's copy, if it has one, with `keys`. Keys that had expired by `timeMs` may be
+   * missing.
+   */
   differenceFrom(keys: readonly ModelKey[], shards: readonly ShardId[], timeMs: number): string | undefined {
     if (this.#copy === undefined) return undefined;
     const { keyspace, prefix, shardOf } = this.watched;

@@ -1,6 +1,6 @@
 /**
- * Clients that keep an evicting keyspace full. Each key is written once. A key may be missing after its write was acknowledged only if the
- * log has evicted it, and the log may evict keys of no other keyspace.
+ * Clients that keep an evicting keyspace full. Each key is written once. A key may be missing after its write
+ * was acknowledged only if the log has evicted it, and the log may evict keys of no other keyspace.
  */
 import { type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";

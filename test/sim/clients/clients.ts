@@ -1,7 +1,7 @@
 /**
- * The clients of a simulated cluster. They send requests to its nodes and record the answers as a history. A request
- * has an unknown outcome if its node crashes or does not answer in time. Clients retry writes that have a session, on
- * other nodes too, until they know the outcome.
+ * The clients of a simulated cluster. They send requests to its nodes and record the answers as a history. A
+ * request has an unknown outcome if its node crashes or does not answer in time. Clients retry writes that
+ * have a session, on other nodes too, until they know the outcome.
  */
 
 import type { Routing } from "../../../protocol/client/request-handler.ts";
@@ -44,12 +44,12 @@ export interface ClientsOptions {
   /** The number of keys. A third of them are counters. */
   readonly keys: number;
   /**
-   * The number of rows. The keys of a row belong to one shard and are written in batches only, so all of them always
-   * have one value.
+   * The number of rows. The keys of a row belong to one shard and are written in batches only, so all of them
+   * always have one value.
    */
   readonly rows: number;
   readonly valueBytesMax: number;
-  /** The most operations that the clients start. */
+  /** The maximum number of operations that the clients start. */
   readonly operationsMax: number;
   readonly keyspaces: Pick<SimulatedKeyspaces, "other">;
   /** A client with its own connections. `undefined` for a client that calls the nodes directly. */
@@ -66,8 +66,8 @@ const SCAN_LIMIT = 1000;
 /** A client opens a new session after about this many successful writes. */
 const SESSION_LENGTH = 4;
 /**
- * One in `BURST_CHANCE` clients that open a session opens `BURST` of them at once, and a quarter as many again within
- * `BURST` milliseconds.
+ * One in `BURST_CHANCE` clients that open a session opens `BURST` of them at once, and a quarter as many
+ * again within `BURST` milliseconds.
  */
 const BURST_CHANCE = 12;
 const BURST = 80;
@@ -241,8 +241,8 @@ export class SimulatedClients {
   }
 
   /**
-   * Scans a range of one shard or of all. Counts as a read of each key in the range, all between the request and its
-   * answer.
+   * Scans a range of one shard or of all. Counts as a read of each key in the range, all between the request
+   * and its answer.
    */
   async #scan(client: number): Promise<void> {
     const { random, shards } = this.#options;
@@ -360,8 +360,8 @@ export class SimulatedClients {
   }
 
   /**
-   * Opens a session, and sometimes many more at once. The ids of so many sessions are ahead of the log's time, so only
-   * the replicated state keeps them unique. Resolves to the last session.
+   * Opens a session, and sometimes many more at once. The ids of so many sessions are ahead of the log's
+   * time, so only the replicated state keeps them unique. Resolves to the last session.
    */
   async #openSession(shard: number): Promise<number | undefined> {
     const { random, clock, checks } = this.#options;
@@ -404,8 +404,8 @@ export class SimulatedClients {
   }
 
   /**
-   * Has `machine` execute a request. If it answers a read by itself, it must have applied everything that was committed
-   * before the request.
+   * Has `machine` execute a request. If it answers a read by itself, it must have applied everything that was
+   * committed before the request.
    */
   #execute(
     machine: SimulatedMachine,
@@ -476,8 +476,8 @@ interface Judged {
 }
 
 /**
- * The sessions of one client, by shard. The client has one write in flight, but earlier copies of it may still be on
- * their way.
+ * The sessions of one client, by shard. The client has one write in flight, but earlier copies of it may
+ * still be on their way.
  */
 class ClientSessions {
   readonly #open = new Map<number, { readonly session: number; sequence: number }>();
@@ -503,8 +503,8 @@ class ClientSessions {
 }
 
 /**
- * `part` is the key of a row to read. With `isConditional`, a compare-and-set that expects no value becomes a put with
- * `ifAbsent`.
+ * `part` is the key of a row to read. With `isConditional`, a compare-and-set that expects no value becomes a
+ * put with `ifAbsent`.
  */
 function requestOf(
   action: Action,

@@ -1,6 +1,7 @@
 /**
- * One client changes a few collections, and another one reads them whole. Each change is a transaction that takes effect only on the version
- * before it, so the writer can repeat it until its outcome is known. A read must return exactly one version that was current meanwhile.
+ * One client changes a few collections, and another one reads them whole. Each change is a transaction that
+ * takes effect only on the version before it, so the writer can repeat it until its outcome is known. A read
+ * must return exactly one version that was current meanwhile.
  */
 import { COLLECTION_FORMS, type CollectionForm, type Words } from "./collection-forms.ts";
 import { type CollectionChange, CollectionModel, type CollectionState } from "./collection-model.ts";
@@ -9,7 +10,10 @@ import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, prepare, RedisLoops } from "./redis-loops.ts";
 import { ErrorReply, type Reply } from "./redis-replies.ts";
 
-/** ARGV: the expected version, and each command after its length. Returns the version that it found, or the replies. */
+/**
+ * ARGV: the expected version, and each command after its length. Returns the version that it found, or the
+ * replies.
+ */
 const IF_VERSION = `local version = redis.call('GET', KEYS[1]) or '0'
 if version ~= ARGV[1] then return version end
 local replies, at = {}, 2
@@ -103,7 +107,10 @@ export class CollectionClients {
     this.#pending = undefined;
   }
 
-  /** Resolves to the replies, to another version than the acknowledged one, or to `undefined` if the attempt must be repeated. */
+  /**
+   * Resolves to the replies, to another version than the acknowledged one, or to `undefined` if the attempt
+   * must be repeated.
+   */
   async #script(connection: RedisConnection, commands: readonly Words[]): Promise<Reply> {
     const args = commands.flatMap((words) => [String(words.length), ...words]);
     const words = ["EVAL", IF_VERSION, "1", this.#versionKey, String(this.#acknowledged), ...args];

@@ -6,7 +6,10 @@ export type Words = readonly string[];
 export type Item = readonly [name: string, value: string];
 
 export interface CollectionForm {
-  /** Whether the items keep the order in which they were added. Otherwise `add` overwrites the value of an existing name. */
+  /**
+   * Whether the items keep the order in which they were added. Otherwise `add` overwrites the value of an
+   * existing name.
+   */
   readonly isSequence: boolean;
   /** `serial` rises with each call. */
   valueOf(serial: number, padding: string): string;
@@ -49,7 +52,9 @@ const HASH: CollectionForm = {
   arrange: sorted,
 };
 
-/** Its items outlive the run. Each addition brings as many fields that expire soon, which the model ignores. */
+/**
+ * Its items outlive the run. Each addition brings as many fields that expire soon, which the model ignores.
+ */
 const EXPIRING_HASH: CollectionForm = {
   ...HASH,
   add: (key, items) => {

@@ -103,7 +103,10 @@ export class CollectionModel {
     return form.add(key, added);
   }
 
-  /** The paddings of new items: one, or enough to fill `room` bytes. Some runs exceed the room for a rare shape of the tree. */
+  /**
+   * The paddings of new items: one, or enough to fill `room` bytes. Some runs exceed the room for a rare
+   * shape of the tree.
+   */
   #drawPaddings(room: number): readonly string[] {
     const { random, form, bytesMax } = this.#options;
     const choice = bytesMax < ROOMY_BYTES ? 2 + random.below(2) : random.below(8);

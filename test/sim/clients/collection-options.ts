@@ -2,7 +2,10 @@ import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { NetworkClientOptions } from "./library-client.ts";
 
-/** What the clients of collections share. Their keys begin with `a-`, which sorts before the ranges that other clients scan. */
+/**
+ * What the clients of collections share. Their keys begin with `a-`, which sorts before the ranges that other
+ * clients scan.
+ */
 export interface CollectionClientOptions {
   readonly clock: VirtualClock;
   readonly random: Random;

@@ -4,7 +4,10 @@ import { LastingWaiter } from "./lasting-waiter.ts";
 import { QueueClients } from "./queue-clients.ts";
 import { TokenClients } from "./token-clients.ts";
 
-/** All clients of collections. Most runs have either a queue or versioned collections, which halves their cost. */
+/**
+ * All clients of collections. Most runs have either a queue or versioned collections, which halves their
+ * cost.
+ */
 export class CollectionWorkload {
   /** It outlasts the other clients, so `stop` and `isDone` ignore it. */
   readonly waiter: LastingWaiter;

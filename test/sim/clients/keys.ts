@@ -6,7 +6,9 @@ import { utf8 } from "../../../src/lib/bytes.ts";
 /** The keys of a row. They are written in batches only, so all of them always have one value. */
 export const ROW_PARTS = ["a", "b", "c"] as const;
 
-/** In the history, the prefix of keys in the second keyspace. Their names also exist in the default keyspace. */
+/**
+ * In the history, the prefix of keys in the second keyspace. Their names also exist in the default keyspace.
+ */
 const OTHER = "other/";
 
 /** All keys of the history. A third of `keys` are counters, and some also exist in the second keyspace. */

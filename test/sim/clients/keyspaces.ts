@@ -1,7 +1,7 @@
 /**
- * The keyspaces of a simulated run: a second one that stays and has the same key names as the default one, and a
- * temporary one that is created and dropped all the time under one name. A new keyspace must never contain data of a
- * dropped one.
+ * The keyspaces of a simulated run: a second one that stays and has the same key names as the default one,
+ * and a temporary one that is created and dropped all the time under one name. A new keyspace must never
+ * contain data of a dropped one.
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { keyspaceId } from "../../../protocol/ids.ts";

@@ -1,6 +1,7 @@
 /**
- * A client that writes new keys of several shards at once, and never changes them. Between its writes it advances a Redis SCAN by one short
- * page, so that scans span splits. A scan must return every key that was acknowledged before it began, and none whose write was refused.
+ * A client that writes new keys of several shards at once, and never changes them. Between its writes it
+ * advances a Redis SCAN by one short page, so that scans span splits. A scan must return every key that was
+ * acknowledged before it began, and none whose write was refused.
  */
 import type { SplitChecks } from "../checks/split-checks.ts";
 import { spansShards } from "./keys.ts";
@@ -91,7 +92,10 @@ export class LastingKeys {
     if (outcome === "done" && spansShards(keys, shards)) checks.usedSeveralShards(`a batch of ${keys}`);
   }
 
-  /** Adds the keys of a whole scan to `found`. Yields before each page, and repeats a failed page on another connection. */
+  /**
+   * Adds the keys of a whole scan to `found`. Yields before each page, and repeats a failed page on another
+   * connection.
+   */
   async *#scan(connection: RedisConnection, count: number, found: Set<string>): AsyncGenerator<void> {
     const { network, random, fail } = this.#network;
     const expected = [...this.#acknowledged];

@@ -1,10 +1,16 @@
-/** A client that blocks without a timeout through all faults, splits and changes of leaders. A push afterwards must serve it. */
+/**
+ * A client that blocks without a timeout through all faults, splits and changes of leaders. A push afterwards
+ * must serve it.
+ */
 import type { CollectionClientOptions } from "./collection-options.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, RedisLoops } from "./redis-loops.ts";
 
 const NO_TIMEOUT_MS = 2 ** 30;
-/** Another push would repeat the wake-up, and so hide a lost one. An element is missing again only if a closed connection took it. */
+/**
+ * Another push would repeat the wake-up, and so hide a lost one. An element is missing again only if a closed
+ * connection took it.
+ */
 const PUSH_IF_EMPTY = "if redis.call('EXISTS', KEYS[1]) == 0 then redis.call('RPUSH', KEYS[1], 'wake') end";
 
 export class LastingWaiter {

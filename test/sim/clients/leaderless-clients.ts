@@ -1,6 +1,7 @@
 /**
- * Clients of leaderless keyspaces, beside those of the others. They ask for a majority of the replicas, so that their histories must keep what
- * `checks/quorum-history.ts` checks. Other keys expire, or are written on single replicas: those only have to be the same on all replicas in the end.
+ * Clients of leaderless keyspaces, beside those of the others. They ask for a majority of the replicas, so
+ * that their histories must keep what `checks/quorum-history.ts` checks. Other keys expire, or are written on
+ * single replicas: those only have to be the same on all replicas in the end.
  */
 import { setClock } from "../../../protocol/client/causal-clock.ts";
 import { ERRORS } from "../../../protocol/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * A client of a simulated cluster that uses the client library, over its own connections from its own host. So its
- * requests use the library's topology, redirects, sessions and retries, the binary protocol and the server's
- * connections. Sometimes its connections break, and one side may not notice.
+ * A client of a simulated cluster that uses the client library, over its own connections from its own host.
+ * So its requests use the library's topology, redirects, sessions and retries, the binary protocol and the
+ * server's connections. Sometimes its connections break, and one side may not notice.
  */
 import type { ErrorName } from "../../../protocol/errors.ts";
 import type { Client } from "../../../src/client/cluster-client.ts";
@@ -65,8 +65,8 @@ export class LibraryClient {
   }
 
   /**
-   * Scans all keys from `start` on, with a snapshot of each shard or page by page. Resolves to values by their names in
-   * the store.
+   * Scans all keys from `start` on, with a snapshot of each shard or page by page. Resolves to values by
+   * their names in the store.
    */
   async scan(start: string, isSnapshot: boolean): Promise<ReadonlyMap<string, string> | undefined> {
     this.#breakConnections();

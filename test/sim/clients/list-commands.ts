@@ -1,4 +1,7 @@
-/** Random Redis commands on strings that hold lists of unique elements, and their meaning for the serializability checker. */
+/**
+ * Random Redis commands on strings that hold lists of unique elements, and their meaning for the
+ * serializability checker.
+ */
 import type { Random } from "../../../src/lib/prng.ts";
 import type { ListOperation } from "../serializability/history.ts";
 import type { Reply } from "./redis-replies.ts";
@@ -19,11 +22,16 @@ const ELEMENTS_MAX = 40;
 const LONG_ELEMENT_BYTES = 1100;
 const TTL_MS_MAX = 100;
 
-/** Every second key is only appended to, which leaves complete evidence. The others are also set, deleted and expired. */
+/**
+ * Every second key is only appended to, which leaves complete evidence. The others are also set, deleted and
+ * expired.
+ */
 export class ListCommands {
   /** All keys so far. They sort before the ranges that other clients scan. */
   readonly keys: string[] = [];
-  /** Whether to use MGET, EXISTS, MSET and DEL with several keys, which are not atomic at all feature levels. */
+  /**
+   * Whether to use MGET, EXISTS, MSET and DEL with several keys, which are not atomic at all feature levels.
+   */
   usesSeveralKeys = false;
   readonly #random: Random;
   readonly #active: { readonly key: string; elements: number }[];
@@ -103,7 +111,10 @@ export class ListCommands {
     return { key: this.keys.at(-1)!, elements: 0 };
   }
 
-  /** A long element makes values span blocks and snapshot parts, and makes sessions store replies in the engine. */
+  /**
+   * A long element makes values span blocks and snapshot parts, and makes sessions store replies in the
+   * engine.
+   */
   #newElement(isLong: boolean): string {
     const name = String(this.#serial++);
     return `${name.padEnd(isLong ? LONG_ELEMENT_BYTES : 0, `.${name}`)};`;

@@ -1,8 +1,9 @@
 /**
- * A client that sends several writes of the binary protocol to a leader without waiting for the responses. They must take effect in their
- * order, although an increment may wait for the disk and a put reads nothing.
+ * A client that sends several writes of the binary protocol to a leader without waiting for the responses.
+ * They must take effect in their order, although an increment may wait for the disk and a put reads nothing.
  *
- * The writes are numbered, and a put writes `STEP` times its number. So the result of an increment shows which put it has followed.
+ * The writes are numbered, and a put writes `STEP` times its number. So the result of an increment shows
+ * which put it has followed.
  */
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
@@ -26,7 +27,9 @@ interface Write {
 }
 
 const STEP = 1000;
-/** A pipeline uses two keys with the same hash tag. There are enough pairs for most to have left the memtable. */
+/**
+ * A pipeline uses two keys with the same hash tag. There are enough pairs for most to have left the memtable.
+ */
 const PAIRS = 8;
 const WRITES_MAX = 6;
 const PAUSE_MS_MAX = 100;

@@ -1,6 +1,6 @@
 /**
- * A client of a simulated cluster that uses the Redis protocol. It has one connection to a node and sends one command
- * at a time. A command has an unknown outcome if the connection breaks or the reply takes too long.
+ * A client of a simulated cluster that uses the Redis protocol. It has one connection to a node and sends one
+ * command at a time. A command has an unknown outcome if the connection breaks or the reply takes too long.
  */
 import type { Action } from "../../support/history.ts";
 import type { ActionResult, NetworkClientOptions } from "./library-client.ts";

@@ -57,7 +57,10 @@ export class RedisConnection implements ConnectionHandler {
     return await this.#expect(commands.length, timeoutMs);
   }
 
-  /** Sends an empty line, which has no reply. Like a TCP keepalive, it closes a connection that the node no longer knows. */
+  /**
+   * Sends an empty line, which has no reply. Like a TCP keepalive, it closes a connection that the node no
+   * longer knows.
+   */
   probe(): void {
     if (this.#isOpen) this.#connection!.send(Uint8Array.of(0x0d, 0x0a));
   }

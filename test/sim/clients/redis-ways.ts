@@ -1,4 +1,7 @@
-/** The ways in which a Redis client does an action: with a command, a transaction or a script. All have the same effect and result. */
+/**
+ * The ways in which a Redis client does an action: with a command, a transaction or a script. All have the
+ * same effect and result.
+ */
 import type { Action } from "../../support/history.ts";
 import { isRow, nameOf, ROW_PARTS } from "./keys.ts";
 import { type Reply, resultOf } from "./redis-replies.ts";
@@ -21,8 +24,8 @@ if ARGV[2] == '' then redis.call('del', KEYS[1]) else redis.call('set', KEYS[1],
 return 1`;
 
 /**
- * Does `action` on a key of the history. Resolves to the action with its result; `undefined`: it had no effect, because a watched key
- * has changed. Rejects with an `ErrorReply`, or as `ask` does.
+ * Does `action` on a key of the history. Resolves to the action with its result; `undefined`: it had no
+ * effect, because a watched key has changed. Rejects with an `ErrorReply`, or as `ask` does.
  */
 export async function perform(way: Way, key: string, action: Action, ask: Ask): Promise<Action | undefined> {
   const names = isRow(key) ? ROW_PARTS.map((part) => nameOf(key, part)) : [nameOf(key)];

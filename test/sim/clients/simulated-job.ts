@@ -13,7 +13,9 @@ export type JobEnd = "done" | "killed" | JobError | FlotillaError;
 
 const STORE_MS_MAX = 10;
 
-/** A process that runs `flotilla backup` or `flotilla restore`. It can be interrupted or killed at any step. */
+/**
+ * A process that runs `flotilla backup` or `flotilla restore`. It can be interrupted or killed at any step.
+ */
 export class SimulatedJob {
   readonly #options: NetworkClientOptions;
   readonly #process: SimulatedProcess;

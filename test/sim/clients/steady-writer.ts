@@ -1,6 +1,6 @@
 /**
- * A client that increments a counter of its own again and again, with the client library or the Redis protocol. It shows
- * from when on the cluster serves it, and whether a retried write happened twice.
+ * A client that increments a counter of its own again and again, with the client library or the Redis
+ * protocol. It shows from when on the cluster serves it, and whether a retried write happened twice.
  */
 import { Client } from "../../../src/client/cluster-client.ts";
 import type { Connection, ConnectionHandler } from "../../../src/env/env.ts";

@@ -1,6 +1,6 @@
 /**
- * One client moves a token among keys of different shards with `RENAME`, and another one looks at all these keys at once. Exactly one of
- * them must exist. A reader that is not atomic finds none or two.
+ * One client moves a token among keys of different shards with `RENAME`, and another one looks at all these
+ * keys at once. Exactly one of them must exist. A reader that is not atomic finds none or two.
  */
 import type { CollectionClientOptions } from "./collection-options.ts";
 import type { RedisConnection } from "./redis-connection.ts";

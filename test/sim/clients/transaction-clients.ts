@@ -23,11 +23,16 @@ export interface TransactionClientsOptions {
   readonly random: Random;
   readonly networkOf: (host: string) => NetworkClientOptions;
   readonly transactionsMax: number;
-  /** Whether the clients flush their database often. Otherwise they do so rarely, and only in a third of the runs. */
+  /**
+   * Whether the clients flush their database often. Otherwise they do so rarely, and only in a third of the
+   * runs.
+   */
   readonly flushesOften: boolean;
   /** Whether the nodes use the newest feature level. Earlier levels may lose a long reply. */
   readonly isUpgraded: () => boolean;
-  /** A keyspace of all shards that the clients may flush. Without it, they use a colocated database for that. */
+  /**
+   * A keyspace of all shards that the clients may flush. Without it, they use a colocated database for that.
+   */
   readonly ownKeyspace: string | undefined;
   /** If present, the keys have no hash tag. */
   readonly spanning:
@@ -117,7 +122,10 @@ export class TransactionClients {
     await send(1 + random.below(PIPELINE_MAX));
   }
 
-  /** If EXEC succeeds, the watched keys still have the values that were read, so the reads count as part of the transaction. */
+  /**
+   * If EXEC succeeds, the watched keys still have the values that were read, so the reads count as part of
+   * the transaction.
+   */
   async #watch(connection: RedisConnection): Promise<void> {
     const read = this.#commands.read();
     if (!(await prepare(connection, ["WATCH", ...read.keys]))) return;

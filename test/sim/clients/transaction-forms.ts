@@ -43,7 +43,10 @@ export function multi(commands: readonly ListCommand[]): TransactionRequest {
   };
 }
 
-/** Without `declaresKeys`, the script names only its first key. With `pcall`, it must not get to see a lock or an unfetched key as an error. */
+/**
+ * Without `declaresKeys`, the script names only its first key. With `pcall`, it must not get to see a lock or
+ * an unfetched key as an error.
+ */
 export function script(
   commands: readonly ListCommand[],
   declaresKeys: boolean,

@@ -1,4 +1,6 @@
-/** Writers and their watchers, in the default keyspace and possibly in one of their own with the same keys. */
+/**
+ * Writers and their watchers, in the default keyspace and possibly in one of their own with the same keys.
+ */
 import { DEFAULT_KEYSPACE, groupOfShard, type KeyspaceId, shardId } from "../../../protocol/ids.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";

@@ -1,7 +1,8 @@
 /**
- * The writes that watchers follow. Every value begins with a unique id, so the committed writes show whether a request took effect
- * once. Transfers between the accounts of one hash tag are conditional transactions, and keep the sum at 0. A missing account has 0.
- * Each tag also has one shared account, and transfers between those span shards.
+ * The writes that watchers follow. Every value begins with a unique id, so the committed writes show whether
+ * a request took effect once. Transfers between the accounts of one hash tag are conditional transactions,
+ * and keep the sum at 0. A missing account has 0. Each tag also has one shared account, and transfers between
+ * those span shards.
  */
 import type { Client } from "../../../src/client/cluster-client.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
@@ -56,7 +57,8 @@ export class WatchedWrites {
     const model = new StoreModel();
     const committed = new Set<string>();
     const changes = new Set<string>();
-    // This brings the parts of a transaction across groups together, and keeps the order of each key's writes.
+    // This brings the parts of a transaction across groups together, and keeps the order of each key's
+    // writes.
     const ordered = writes.toSorted((a, b) => a.commitMs - b.commitMs);
     let hasAccounts = false;
     for (const [at, { mutations, revision, commitMs }] of ordered.entries()) {

@@ -1,6 +1,7 @@
 /**
- * The watchers of one keyspace. They share a client, which merges their requests. The first one keeps a copy of the keys for the whole
- * run. The others begin again and again: now, with the current keys, or after any earlier event.
+ * The watchers of one keyspace. They share a client, which merges their requests. The first one keeps a copy
+ * of the keys for the whole run. The others begin again and again: now, with the current keys, or after any
+ * earlier event.
  */
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";

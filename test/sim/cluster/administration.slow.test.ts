@@ -1,6 +1,7 @@
 /**
- * What operators ask of a cluster, followed to its end, on whole nodes with a virtual clock. A removed node stays
- * needed until every group has removed it: a group in which it still votes may lack a majority without it.
+ * What operators ask of a cluster, followed to its end, on whole nodes with a virtual clock. A removed node
+ * stays needed until every group has removed it: a group in which it still votes may lack a majority without
+ * it.
  */
 import { expect, test } from "bun:test";
 import type { Routing } from "../../../protocol/client/request-handler.ts";
@@ -51,8 +52,8 @@ class Machines {
   }
 
   /**
-   * Repeats `request` at node `name` until the answer has the wanted kind. Changes that are not possible yet answer
-   * with a retryable error.
+   * Repeats `request` at node `name` until the answer has the wanted kind. Changes that are not possible yet
+   * answer with a retryable error.
    */
   async ask(
     name: string,
@@ -83,7 +84,10 @@ class Machines {
     return this.ask("n1", { ...change, node: nodeId(name) }, "redirect", "boolean", `${name} is removed`);
   }
 
-  /** Whether `names` lead all groups and are exactly their members. In the system group some members are learners. */
+  /**
+   * Whether `names` lead all groups and are exactly their members. In the system group some members are
+   * learners.
+   */
   areMembers(names: readonly string[]): boolean {
     const views = names.flatMap((name) => this.machine(name).status()?.shards ?? []);
     const membersOf = ({ shard, voters, learners }: ShardStatus) =>

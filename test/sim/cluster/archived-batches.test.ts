@@ -1,4 +1,7 @@
-/** The times by which an archive divides the parts of batches. The tests play the coordinator of a node with two groups. */
+/**
+ * The times by which an archive divides the parts of batches. The tests play the coordinator of a node with
+ * two groups.
+ */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { coordinated } from "../../../protocol/client/coordinated.ts";

@@ -1,6 +1,6 @@
 /**
- * Whole nodes on a virtual clock, some with a wrong wall clock. Keys must expire when their clients expect it: while the
- * clock of one of three nodes is wrong, and after any clock has been wrong.
+ * Whole nodes on a virtual clock, some with a wrong wall clock. Keys must expire when their clients expect
+ * it: while the clock of one of three nodes is wrong, and after any clock has been wrong.
  */
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";

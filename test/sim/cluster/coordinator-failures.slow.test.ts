@@ -1,4 +1,7 @@
-/** Transactions across groups while the coordinator or a participant fails. The tests hold a batch at one of its steps. */
+/**
+ * Transactions across groups while the coordinator or a participant fails. The tests hold a batch at one of
+ * its steps.
+ */
 import { expect, spyOn, test } from "bun:test";
 import { errorResponse } from "../../../protocol/errors.ts";
 import { groupId, nodeId, shardId } from "../../../protocol/ids.ts";

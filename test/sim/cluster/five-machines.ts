@@ -13,7 +13,10 @@ import { SimulatedProcess } from "../world/process.ts";
 export const SHARDS = 4;
 export const LOST_AFTER_MS = 40_000;
 
-/** Five machines, of which `founders` create a cluster with three replicas. The first `old` ones run a version of `oldLevel`. */
+/**
+ * Five machines, of which `founders` create a cluster with three replicas. The first `old` ones run a version
+ * of `oldLevel`.
+ */
 export async function fiveMachines(
   seed: number,
   founders: number,

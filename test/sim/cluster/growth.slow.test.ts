@@ -1,4 +1,7 @@
-/** A cluster of three grows to six nodes and 16 groups, while clients run steps that need more and more groups. */
+/**
+ * A cluster of three grows to six nodes and 16 groups, while clients run steps that need more and more
+ * groups.
+ */
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { groupsOf } from "../../../src/cluster/system/cluster-metadata.ts";

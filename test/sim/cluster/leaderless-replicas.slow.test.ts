@@ -1,4 +1,7 @@
-/** What happens to the records of a leaderless keyspace when a replica moves or restarts, or a connection breaks. Four nodes hold three replicas of one shard. */
+/**
+ * What happens to the records of a leaderless keyspace when a replica moves or restarts, or a connection
+ * breaks. Four nodes hold three replicas of one shard.
+ */
 import { expect, spyOn, test } from "bun:test";
 import { groupId, keyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";

@@ -187,7 +187,8 @@ test.each([
 ])("a pipelined GET returns no older value than the %s across groups before it", async (_name, commands) => {
   const cluster = await SeveralGroups.start(SEED);
   const [n1, n2, n3] = cluster.machines;
-  // The read across groups must wait for `n3`, or for a batch that does. A GET that did not wait would miss the SET.
+  // The read across groups must wait for `n3`, or for a batch that does. A GET that did not wait would miss
+  // the SET.
   cluster.network.setLink(n1.name, n3.name, "stalled");
   void cluster.send(n1, ["DEL", keyIn(0, "x"), keyIn(2, "x")]);
   await cluster.wait(20);

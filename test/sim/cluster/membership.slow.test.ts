@@ -1,9 +1,10 @@
 /**
- * Many nodes join and leave under all kinds of faults. A cluster has one to five founders. Up to two nodes join, and
- * all but one may leave, in any order, while clients write. After the faults, every shard must have the right number of
- * replicas and serve requests. `runs.slow.test.ts` checks the answers that clients get.
+ * Many nodes join and leave under all kinds of faults. A cluster has one to five founders. Up to two nodes
+ * join, and all but one may leave, in any order, while clients write. After the faults, every shard must have
+ * the right number of replicas and serve requests. `runs.slow.test.ts` checks the answers that clients get.
  *
- * `SEED` decides everything. `RUNS` in the environment sets the number of runs, which use the seeds that follow.
+ * `SEED` decides everything. `RUNS` in the environment sets the number of runs, which use the seeds that
+ * follow.
  */
 import { test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";

@@ -1,4 +1,7 @@
-/** Resident pages and kept collections hold state outside of the log and the engine. Each test changes them around one event. */
+/**
+ * Resident pages and kept collections hold state outside of the log and the engine. Each test changes them
+ * around one event.
+ */
 import { describe, expect, test } from "bun:test";
 import { groupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -22,7 +25,10 @@ const STEP_MS = 300;
 
 const replicaOn = (machine: SimulatedMachine) => machine.components?.host.replicaOf(SHARD);
 
-/** Three nodes with one group of two shards, and a list of several pages. Logs are compacted after each flush of the engine. */
+/**
+ * Three nodes with one group of two shards, and a list of several pages. Logs are compacted after each flush
+ * of the engine.
+ */
 async function start(sizes: MachineOptions["sizes"]) {
   const clock = new VirtualClock();
   const random = seededRandom(SEED);

@@ -1,4 +1,7 @@
-/** What becomes of a write that waits for the disk, when its leader, its shard or its client changes meanwhile. */
+/**
+ * What becomes of a write that waits for the disk, when its leader, its shard or its client changes
+ * meanwhile.
+ */
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
@@ -19,7 +22,10 @@ const SHARD = shardId(3);
 const KEY = keyIn(SHARD, "cold");
 const INCREMENT = { kind: "increment", stamp: NO_SESSION, key: utf8(KEY), delta: 1n } as const;
 
-/** Starts one group of four shards, sends `command`, and flushes the leader's memtable. The next fetch is slow. */
+/**
+ * Starts one group of four shards, sends `command`, and flushes the leader's memtable. The next fetch is
+ * slow.
+ */
 async function startCold(command: Words) {
   const clock = new VirtualClock();
   const random = seededRandom(SEED);

@@ -1,7 +1,7 @@
 /**
- * A leader is partitioned from the other nodes in every possible way. A majority that can communicate serves requests
- * again within two of the longest election timeouts: one until all nodes have noticed the partition, and one for the
- * election. The minority rejects requests.
+ * A leader is partitioned from the other nodes in every possible way. A majority that can communicate serves
+ * requests again within two of the longest election timeouts: one until all nodes have noticed the partition,
+ * and one for the election. The minority rejects requests.
  */
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";

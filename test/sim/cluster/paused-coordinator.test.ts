@@ -1,6 +1,7 @@
 /**
- * Whole nodes on a virtual clock, and a client of a leaderless keyspace. While one node is paused, the client library sends the writes that are
- * there to the others. What the paused node does when it goes on must not undo anything that the client did meanwhile.
+ * Whole nodes on a virtual clock, and a client of a leaderless keyspace. While one node is paused, the client
+ * library sends the writes that are there to the others. What the paused node does when it goes on must not
+ * undo anything that the client did meanwhile.
  */
 import { expect, test } from "bun:test";
 import { keyspaceId } from "../../../protocol/ids.ts";
@@ -54,7 +55,9 @@ class Cluster {
     return await work;
   }
 
-  /** Writes through a node that sends the request on if it has no replica of the key, as for Redis clients. */
+  /**
+   * Writes through a node that sends the request on if it has no replica of the key, as for Redis clients.
+   */
   async putThrough(machine: SimulatedMachine, key: string, value: string): Promise<boolean> {
     const rest = { stamp: NO_SESSION, condition: "always", keyspace: keyspaceId(1) } as const;
     const answer = await machine.execute(

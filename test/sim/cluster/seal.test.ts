@@ -1,4 +1,6 @@
-/** A sealed memtable records the applied index of each group, so a restart replays no entry up to that index. */
+/**
+ * A sealed memtable records the applied index of each group, so a restart replays no entry up to that index.
+ */
 import { expect, test } from "bun:test";
 import { ANY_DEADLINE, type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";

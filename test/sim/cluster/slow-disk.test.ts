@@ -26,7 +26,10 @@ class Cluster {
     return this.machines.find((machine) => machine.describe(SHARD, 0)?.role === "leader");
   }
 
-  /** Puts through all nodes except `avoided` in turn. Resolves to how long each put took until it was acknowledged. */
+  /**
+   * Puts through all nodes except `avoided` in turn. Resolves to how long each put took until it was
+   * acknowledged.
+   */
   async puts(count: number, avoided?: SimulatedMachine): Promise<number[]> {
     const asked = this.machines.filter((machine) => machine !== avoided);
     const took: number[] = [];
@@ -40,8 +43,8 @@ class Cluster {
         value: utf8("v"),
         condition: "always",
       } as const;
-      // A leader rejects waiting requests when it transfers its leadership, and does not know what becomes of those in
-      // its log. Both may be retried.
+      // A leader rejects waiting requests when it transfers its leadership, and does not know what becomes of
+      // those in its log. Both may be retried.
       while (kind !== "boolean") {
         kind = "";
         asked[i % asked.length]!.execute(put, "forward").then((answer) => {

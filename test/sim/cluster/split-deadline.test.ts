@@ -1,4 +1,7 @@
-/** A request to split has a deadline by the time of the system group's leader. The leader of another group carries it out. */
+/**
+ * A request to split has a deadline by the time of the system group's leader. The leader of another group
+ * carries it out.
+ */
 import { expect, test } from "bun:test";
 import { type GroupId, groupId, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
@@ -37,7 +40,8 @@ async function start(names: readonly string[]) {
 test("a group splits although its leader's time is far ahead of the system leader's", async () => {
   const { clock, machines, pass, lead } = await start(["n1", "n2"]);
   const [behind, ahead] = machines as [SimulatedMachine, SimulatedMachine];
-  // One node keeps the time from before its clock jumped. The other one restarts, and takes the earlier of the two clocks.
+  // One node keeps the time from before its clock jumped. The other one restarts, and takes the earlier of
+  // the two clocks.
   ahead.setWallClock(-HOUR_MS);
   behind.end("killed");
   behind.boot();

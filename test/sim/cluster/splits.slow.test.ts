@@ -1,4 +1,7 @@
-/** Steps of a split that random runs reach too rarely. The tests hold each step open by dropping the messages of single groups. */
+/**
+ * Steps of a split that random runs reach too rarely. The tests hold each step open by dropping the messages
+ * of single groups.
+ */
 import { expect, spyOn, test } from "bun:test";
 import { type GroupId, groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
@@ -43,7 +46,9 @@ function holdTurns({ process }: SimulatedMachine): () => void {
   };
 }
 
-/** Starts three nodes with one group of two shards. Their logs are compacted after each flush of the engine. */
+/**
+ * Starts three nodes with one group of two shards. Their logs are compacted after each flush of the engine.
+ */
 async function start() {
   const clock = new VirtualClock();
   const random = seededRandom(SEED);
@@ -422,7 +427,9 @@ test("a recovered leader that has missed a split executes nothing until it has r
   expect(answers).toMatchObject([{ error: "CROSS_SHARD" }, { error: "CROSS_SHARD" }]);
 });
 
-/** Leaves one node, which has skipped the split and has no data of the child. Its system group is recovered. */
+/**
+ * Leaves one node, which has skipped the split and has no data of the child. Its system group is recovered.
+ */
 async function loseChild({ isRecorded }: { isRecorded: boolean }) {
   const cluster = await start();
   const { network, leader, follower, other, until, wait, propose, compactPast } = cluster;

@@ -1,4 +1,7 @@
-/** What an operator sees and does when a group loses its majority in the middle of a transaction across groups. */
+/**
+ * What an operator sees and does when a group loses its majority in the middle of a transaction across
+ * groups.
+ */
 import { expect, test } from "bun:test";
 import { groupId, groupOfShard, nodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
@@ -24,7 +27,10 @@ const COORDINATING = shardId(0);
 const PLAIN = { tables: true, colors: false };
 const WAIT_MS = 60_000;
 
-/** Has one group per shard. Its transactions write a key of shard 0 and one of the `participant`, whose voters are on other nodes. */
+/**
+ * Has one group per shard. Its transactions write a key of shard 0 and one of the `participant`, whose voters
+ * are on other nodes.
+ */
 class Cluster {
   readonly clock = new VirtualClock();
   readonly #random = seededRandom(testSeed("stalled locks"));
@@ -71,7 +77,10 @@ class Cluster {
     return this.wait(this.#send(this.#keys.map((key) => ["GET", key])));
   }
 
-  /** Begins a transaction, and returns when all voters of the participant have its lock. Until `resume`, the coordinator cannot commit. */
+  /**
+   * Begins a transaction, and returns when all voters of the participant have its lock. Until `resume`, the
+   * coordinator cannot commit.
+   */
   async lock(): Promise<{ resume(): Promise<void> }> {
     const filter: MessageFilter = (group) => group === groupOfShard(COORDINATING);
     const voters = this.voters(this.participant);

@@ -1,4 +1,7 @@
-/** Clusters whose nodes are upgraded one by one, and what the simulator finds if a new log command is used too early. */
+/**
+ * Clusters whose nodes are upgraded one by one, and what the simulator finds if a new log command is used too
+ * early.
+ */
 import { expect, test } from "bun:test";
 import { testSeed } from "../../support/seed.ts";
 import { FEATURE_LEVEL_MUTANTS } from "../mutants/feature-levels.ts";

@@ -40,7 +40,9 @@ export class AimedFaults {
     return { group, leader, follower: machines.find(({ name }) => name === to)! };
   }
 
-  /** The follower hears nothing from the group while the others flush their engines and compact their logs. */
+  /**
+   * The follower hears nothing from the group while the others flush their engines and compact their logs.
+   */
   forceSnapshot(group: GroupId, follower: SimulatedMachine): void {
     const { machines, faults } = this.#options;
     this.lose(FLUSH_MS + COMPACTION_MS, (other, _from, to) => other === group && to === follower.name);

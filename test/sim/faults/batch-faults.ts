@@ -1,4 +1,7 @@
-/** Faults that are aimed at the steps of a transaction across groups: the start of a coordinator, a lock, a commit and a finish. */
+/**
+ * Faults that are aimed at the steps of a transaction across groups: the start of a coordinator, a lock, a
+ * commit and a finish.
+ */
 import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
 import { type GroupId, groupOfShard, nodeId, SYSTEM_GROUP, shardOfGroup } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
@@ -8,7 +11,10 @@ import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-fault
 
 const COORDINATOR_GROUP = groupOfShard(COORDINATOR_SHARD);
 const STEPS: readonly BatchCommand["kind"][] = ["lock", "commit", "unlock"];
-/** Up to this many entries with steps pass between two faults, so that batches get through even if each fault stops them for a second. */
+/**
+ * Up to this many entries with steps pass between two faults, so that batches get through even if each fault
+ * stops them for a second.
+ */
 const SPARED_MAX = 200;
 /** Both sides of the time after which the coordinator goes on without a silent group. */
 const DURATION_MS_MIN = 100;

@@ -1,4 +1,7 @@
-/** The kinds of faults, by their names on the command line. A change of their order changes the runs of all seeds. */
+/**
+ * The kinds of faults, by their names on the command line. A change of their order changes the runs of all
+ * seeds.
+ */
 export const FAULT_KINDS = [
   /** Raft and gossip messages are lost, duplicated or reordered, or the network is slow. */
   "loss",
@@ -18,8 +21,8 @@ export const FAULT_KINDS = [
   /** A node is down for several seconds, while the others go on. */
   "outage",
   /**
-   * A fault hits a node just when it sends or receives an important message, such as a vote, or while it deletes or
-   * installs data.
+   * A fault hits a node just when it sends or receives an important message, such as a vote, or while it
+   * deletes or installs data.
    */
   "triggered",
   /** A node is stopped in an orderly way, and started again. */

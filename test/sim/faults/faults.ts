@@ -1,9 +1,9 @@
 /**
- * The faults of a simulated cluster. Each run draws from its seed which kinds of faults happen, how often, and how long
- * apart. So rare combinations occur in some of the runs.
+ * The faults of a simulated cluster. Each run draws from its seed which kinds of faults happen, how often,
+ * and how long apart. So rare combinations occur in some of the runs.
  *
- * All faults are planned before the run starts, and each has its own seed. So one fault can be left out without a
- * change to the others, which is how a failing run shrinks.
+ * All faults are planned before the run starts, and each has its own seed. So one fault can be left out
+ * without a change to the others, which is how a failing run shrinks.
  */
 import type { NodeId, ShardId } from "../../../protocol/ids.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
@@ -41,7 +41,8 @@ export interface FaultsOptions {
   /** Longest duration of a sync and of a network transfer without faults. */
   readonly normal: { readonly syncMs: number; readonly latencyMs: number };
   /**
-   * Whether deleting a replica or installing a snapshot may cause a crash at any time, not only when a trigger is set.
+   * Whether deleting a replica or installing a snapshot may cause a crash at any time, not only when a
+   * trigger is set.
    */
   readonly endangersDiskWork?: boolean;
   /** Whether at most one wall clock is wrong at any time. */
@@ -141,7 +142,8 @@ export class SimulatedFaults {
   }
 
   /**
-   * Whether `machine` knows of replica sets that are about to shrink: a node leaves, and too few others can replace it.
+   * Whether `machine` knows of replica sets that are about to shrink: a node leaves, and too few others can
+   * replace it.
    */
   #isShort(machine: SimulatedMachine): boolean {
     const nodes = machine.topology()?.nodes ?? [];
@@ -204,8 +206,8 @@ export class SimulatedFaults {
   }
 
   /**
-   * Cuts some machines off from all others. No connection breaks, so no node is notified. Returns a function that
-   * reconnects them early.
+   * Cuts some machines off from all others. No connection breaks, so no node is notified. Returns a function
+   * that reconnects them early.
    */
   cutOff(side: readonly SimulatedMachine[], durationMs: number): () => void {
     if (this.#isHealed) return () => {};
@@ -317,7 +319,8 @@ export class SimulatedFaults {
     suspend: (machine, durationMs, random) => {
       // A second suspended machine would stop the whole cluster, and nothing would be tested.
       if (this.#options.machines.some(({ isPaused }) => isPaused)) return;
-      // Long enough for the others to elect a leader and to commit, while no time passes on the suspended machine.
+      // Long enough for the others to elect a leader and to commit, while no time passes on the suspended
+      // machine.
       if (random.below(4) > 0) this.#move(machine, 1_500 + durationMs, random, () => machine.suspend());
       else {
         machine.suspend();
@@ -450,7 +453,8 @@ export class SimulatedFaults {
   }
 
   /**
-   * Sets a trigger: when a node sends a certain message or logs a certain line, a fault hits that node or the receiver.
+   * Sets a trigger: when a node sends a certain message or logs a certain line, a fault hits that node or the
+   * receiver.
    */
   #setTrigger(durationMs: number, random: Random): void {
     const { machines, clock } = this.#options;
@@ -525,8 +529,8 @@ export class SimulatedFaults {
   }
 
   /**
-   * Splits all machines into two sets. Or it cuts one machine off from one or more others, in one direction or both;
-   * the rest then form a bridge.
+   * Splits all machines into two sets. Or it cuts one machine off from one or more others, in one direction
+   * or both; the rest then form a bridge.
    */
   #partition(machine: SimulatedMachine, durationMs: number, random: Random): void {
     const { network, machines } = this.#options;

@@ -30,10 +30,13 @@ const PAUSE_MS_MAX = 2000;
 const RETRY_MS = 50;
 /** How long an operator retries a change of a replica that may not be possible yet. */
 const PATIENCE_MS = 3000;
-/** The most changes in one run. */
+/** The maximum number of changes in one run. */
 const CHANGES_MAX = 6;
 
-/** The most nodes that a churn run drains and undrains, and the time after which it starts no more. */
+/**
+ * The maximum number of nodes that a churn run drains and undrains, and the time after which it starts no
+ * more.
+ */
 const CHURNS_MAX = 4;
 const CHURN_MS_MAX = 9000;
 /** Longest wait until a node has lost, or gained, its replicas. */
@@ -48,12 +51,13 @@ export class MemberChanges {
   readonly #states: Map<string, "member" | "draining">;
   readonly #removed = new Set<string>();
   /**
-   * By shard: nodes that were given a learner which no later request removed. A promotion may have ended the request.
+   * By shard: nodes that were given a learner which no later request removed. A promotion may have ended the
+   * request.
    */
   readonly #learners: readonly Set<string>[];
   /**
-   * By shard: nodes that must have their learner, since the request was acknowledged and no later request can have
-   * ended it.
+   * By shard: nodes that must have their learner, since the request was acknowledged and no later request can
+   * have ended it.
    */
   readonly #lastingLearners: readonly Set<string>[];
   /** By shard: nodes with a request of unknown outcome that ends a learner. It may still take effect. */
@@ -81,7 +85,10 @@ export class MemberChanges {
     });
   }
 
-  /** Removes nodes whose disks are lost, as an operator would. Otherwise their shards would wait for them for ever. */
+  /**
+   * Removes nodes whose disks are lost, as an operator would. Otherwise their shards would wait for them for
+   * ever.
+   */
   removeLost(): void {
     this.#isDone = false;
     this.#removeLost().then(() => {
@@ -96,8 +103,8 @@ export class MemberChanges {
   }
 
   /**
-   * Drains a node that the others can replace, and undrains another one first if needed. Returns false if there is
-   * none.
+   * Drains a node that the others can replace, and undrains another one first if needed. Returns false if
+   * there is none.
    */
   drainAny(): boolean {
     const { random, atLeast } = this.#options;
@@ -127,7 +134,8 @@ export class MemberChanges {
   }
 
   /**
-   * Whether every shard has the right number of replicas on the right nodes, and all other nodes have deleted theirs.
+   * Whether every shard has the right number of replicas on the right nodes, and all other nodes have deleted
+   * theirs.
    */
   areSettled(): boolean {
     const { machines, shards, replicas } = this.#options;
@@ -150,7 +158,9 @@ export class MemberChanges {
     return this.#isSystemGroupSettled(able);
   }
 
-  /** Whether the learners of a shard are those that its leader knows to be requested, and that were requested. */
+  /**
+   * Whether the learners of a shard are those that its leader knows to be requested, and that were requested.
+   */
   #areLearnersRequested(shard: number, leader: string, learners: readonly string[]): boolean {
     const machine = this.#options.machines.find(({ name }) => name === leader);
     const requested = machine?.topology()?.shards[shard]?.copies.map(String);
@@ -159,8 +169,8 @@ export class MemberChanges {
   }
 
   /**
-   * Whether no node has lost a learner that must last. Such a node may vote instead, but only while every node that
-   * could vote in its place does so.
+   * Whether no node has lost a learner that must last. Such a node may vote instead, but only while every
+   * node that could vote in its place does so.
    */
   #haveLearnersLasted(
     shard: number,
@@ -175,8 +185,8 @@ export class MemberChanges {
   }
 
   /**
-   * The last requested standing of a node. If an earlier request may still take effect, the standing that the leader
-   * knows.
+   * The last requested standing of a node. If an earlier request may still take effect, the standing that the
+   * leader knows.
    */
   #standingOf(name: string): string | undefined {
     const said = this.#states.get(name);
@@ -222,7 +232,9 @@ export class MemberChanges {
     }
   }
 
-  /** Moves replicas while a group splits: nodes join, or one is drained and may soon get its replicas back. */
+  /**
+   * Moves replicas while a group splits: nodes join, or one is drained and may soon get its replicas back.
+   */
   async #moveAtOnce(): Promise<void> {
     const { random, machines, founders, atLeast } = this.#options;
     await this.#sleep(SPLITS_FROM_MS - 200 + random.float() * 500);
@@ -237,8 +249,8 @@ export class MemberChanges {
   }
 
   /**
-   * New nodes join and take over from the founders while one founder is down. When it returns, it knows none of the
-   * current leaders. Returns false if no founder may be taken down.
+   * New nodes join and take over from the founders while one founder is down. When it returns, it knows none
+   * of the current leaders. Returns false if no founder may be taken down.
    */
   async #exchange(joiners: readonly SimulatedMachine[]): Promise<boolean> {
     const { random, machines, founders, faults } = this.#options;
@@ -252,9 +264,9 @@ export class MemberChanges {
   }
 
   /**
-   * Drains one founder after the other, and undrains it as soon as its replicas are gone, or earlier. Once it votes
-   * again, it is restarted in half of the cases. Its last known topology may then be from the time when it held
-   * nothing.
+   * Drains one founder after the other, and undrains it as soon as its replicas are gone, or earlier. Once it
+   * votes again, it is restarted in half of the cases. Its last known topology may then be from the time when
+   * it held nothing.
    */
   async #churn(): Promise<void> {
     const { random, machines, founders, faults, clock } = this.#options;
@@ -281,7 +293,10 @@ export class MemberChanges {
     }
   }
 
-  /** In half of the runs, raises the number of replicas, and returns to the original one, whether or not the new replicas vote yet. */
+  /**
+   * In half of the runs, raises the number of replicas, and returns to the original one, whether or not the
+   * new replicas vote yet.
+   */
   async #varyReplicas(): Promise<void> {
     const { random, replicas } = this.#options;
     if (random.below(2) === 0) return;
@@ -305,10 +320,10 @@ export class MemberChanges {
   }
 
   /**
-   * While one founder is down, another one is drained. It is then undrained and replaces the first. Its returning
-   * replica receives the log from the start, and so passes through an old configuration in which both are voters. At
-   * that moment the two are cut off together, and they are a majority of that old configuration. They must not elect a
-   * leader: the returned node is bound by what its earlier replica had.
+   * While one founder is down, another one is drained. It is then undrained and replaces the first. Its
+   * returning replica receives the log from the start, and so passes through an old configuration in which
+   * both are voters. At that moment the two are cut off together, and they are a majority of that old
+   * configuration. They must not elect a leader: the returned node is bound by what its earlier replica had.
    */
   async #rejoin(): Promise<void> {
     const { random, machines, founders, faults } = this.#options;
@@ -405,7 +420,10 @@ export class MemberChanges {
     await this.#changeReplicaOf(action, names[random.below(names.length)]!, which);
   }
 
-  /** Asks one node after the other for a change of a replica, until one accepts or refuses it, or time is over. */
+  /**
+   * Asks one node after the other for a change of a replica, until one accepts or refuses it, or time is
+   * over.
+   */
   async #changeReplicaOf(
     action: ChangeReplica["action"],
     name: string,
@@ -434,8 +452,8 @@ export class MemberChanges {
         trace(`${name}: ${action} ${which ?? "everywhere"}${isDone ? "" : " refused"}`);
         if (isDone) this.changes++;
         if (isDone && action === "remove") this.#end(name, concerned);
-        // After a request for all shards, the answer does not say in which of them the node votes and so gets no
-        // learner.
+        // After a request for all shards, the answer does not say in which of them the node votes and so gets
+        // no learner.
         if (isDone && !ends && which !== undefined) this.#last(name, which);
         return;
       }

@@ -1,7 +1,7 @@
 /**
- * Sends far more requests to a node than its queues have room for: hundreds of writes with long values and of reads at
- * a time. None of them changes any data, so the history of the clients does not need them. Rejected requests must get a
- * retryable error, and no queue of any node may exceed its bound.
+ * Sends far more requests to a node than its queues have room for: hundreds of writes with long values and of
+ * reads at a time. None of them changes any data, so the history of the clients does not need them. Rejected
+ * requests must get a retryable error, and no queue of any node may exceed its bound.
  */
 import { ERRORS } from "../../../protocol/errors.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
@@ -27,7 +27,10 @@ export interface OverloadOptions {
 /** Keys that do not exist. */
 const KEYS = 16;
 const EXPECTED_BYTES_MAX = 500;
-/** A single request may exceed the bound of the forwarder. The largest of any client changes a collection three times, by 16 KiB each. */
+/**
+ * A single request may exceed the bound of the forwarder. The largest of any client changes a collection
+ * three times, by 16 KiB each.
+ */
 const SINGLE_REQUEST_BYTES_MAX = 64 * 1024;
 
 /** Sends requests in waves until the time is over. The trace then gets the number of rejected requests. */

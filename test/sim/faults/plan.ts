@@ -1,9 +1,9 @@
 /**
- * Plans the faults of a run. Each run draws from its seed which kinds of faults happen, how often, and how long apart. So rare
- * combinations occur in some of the runs.
+ * Plans the faults of a run. Each run draws from its seed which kinds of faults happen, how often, and how
+ * long apart. So rare combinations occur in some of the runs.
  *
- * All faults are planned before the run starts, and each has its own seed. So one fault can be left out without a change to
- * the others, which is how a failing run shrinks.
+ * All faults are planned before the run starts, and each has its own seed. So one fault can be left out
+ * without a change to the others, which is how a failing run shrinks.
  */
 import type { Random } from "../../../src/lib/prng.ts";
 import { FAULT_KINDS, type FaultKind } from "./fault-kinds.ts";
@@ -17,7 +17,10 @@ export interface PlannedFault {
   readonly seed: number;
 }
 
-/** Draws how often each of `kinds` happens, and when. By default, the mean pause between two faults is drawn too. */
+/**
+ * Draws how often each of `kinds` happens, and when. By default, the mean pause between two faults is drawn
+ * too.
+ */
 export function planFaults(
   random: Random,
   kinds: readonly FaultKind[],

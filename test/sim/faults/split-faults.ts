@@ -1,4 +1,7 @@
-/** Faults that are aimed at the steps of a split. Each step takes milliseconds, so planned faults rarely hit one. */
+/**
+ * Faults that are aimed at the steps of a split. Each step takes milliseconds, so planned faults rarely hit
+ * one.
+ */
 import { type GroupId, groupOfShard, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { splitIn } from "../../../src/replica/state/entry-codec.ts";
@@ -36,7 +39,10 @@ export class SplitFaults {
     }
   }
 
-  /** Called when a node applies a split, also in a replay. It may crash before its log or its engine has stored that. */
+  /**
+   * Called when a node applies a split, also in a replay. It may crash before its log or its engine has
+   * stored that.
+   */
   onApply(machine: SimulatedMachine): void {
     const { random, faults, machines } = this.#options;
     if (faults.isHealed) return;

@@ -1,4 +1,6 @@
-/** The messages and log lines that can trigger a fault. A change of their order changes the runs of all seeds. */
+/**
+ * The messages and log lines that can trigger a fault. A change of their order changes the runs of all seeds.
+ */
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 
 /** Messages after which a crash of the sender or the receiver matters. */

@@ -55,9 +55,9 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     'this.#outbox.afterSync({\n      kind: "appendReply"',
     'this.#outbox.now({\n      kind: "appendReply"',
   ),
-  // A follower that acknowledges its last entry, or commits up to it, instead of the end of the append is not a bug
-  // here. A leader never probes below the point where the logs diverge. So after the first append that a follower
-  // accepts in a term, its log is a prefix of the leader's.
+  // A follower that acknowledges its last entry, or commits up to it, instead of the end of the append is not
+  // a bug here. A leader never probes below the point where the logs diverge. So after the first append that
+  // a follower accepts in a term, its log is a prefix of the leader's.
   mutant(
     "counts-entries-in-flight",
     LEADERSHIP,

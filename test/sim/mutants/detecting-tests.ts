@@ -1,4 +1,7 @@
-/** By test file and planted bug: a part of the name of the test that catches the bug. Random runs reach these situations too rarely. */
+/**
+ * By test file and planted bug: a part of the name of the test that catches the bug. Random runs reach these
+ * situations too rarely.
+ */
 export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "src/backup/take/pending-changes.test.ts": {
     "archive-claims-times-that-a-group-has-not-reached":

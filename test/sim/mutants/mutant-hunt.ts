@@ -1,6 +1,6 @@
 /**
- * Plants bugs one at a time, and runs the detector of each. A failure counts only if the same run or test passes without the bug, so neither
- * a real bug nor a broken detector can pass for a success.
+ * Plants bugs one at a time, and runs the detector of each. A failure counts only if the same run or test
+ * passes without the bug, so neither a real bug nor a broken detector can pass for a success.
  */
 import { parseSimArguments } from "../runs/arguments.ts";
 import type { Detector } from "./detectors.ts";
@@ -9,7 +9,7 @@ import { type Failure, MutantTree } from "./mutant-tree.ts";
 
 export interface HuntOptions {
   readonly targets: readonly { readonly mutant: Mutant; readonly detector: Detector }[];
-  /** The most seeds that the simulator tries for one bug. */
+  /** The maximum number of seeds that the simulator tries for one bug. */
   readonly seedsMax: number;
   /** Replaces the detectors' first seeds. */
   readonly firstSeed?: number | undefined;

@@ -48,7 +48,10 @@ export class MutantTree implements Disposable {
     return failure;
   }
 
-  /** Runs the tests of `file` whose names contain `name`. Throws if there is none, or if the file does not load. */
+  /**
+   * Runs the tests of `file` whose names contain `name`. Throws if there is none, or if the file does not
+   * load.
+   */
   async test(file: string, name: string, seed: number): Promise<Failure | undefined> {
     const flags = ["--bail", `--timeout=${TEST_MS_MAX}`, "-t", RegExp.escape(name)];
     const child = Bun.spawn([process.execPath, "test", ...flags, `./${file}`], {

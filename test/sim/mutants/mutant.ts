@@ -1,4 +1,6 @@
-/** A bug that is planted in a copy of the source tree, to show that its detector (`detectors.ts`) catches it. */
+/**
+ * A bug that is planted in a copy of the source tree, to show that its detector (`detectors.ts`) catches it.
+ */
 export interface Mutant {
   readonly name: string;
   readonly file: string;

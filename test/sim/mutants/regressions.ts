@@ -1,6 +1,6 @@
 /**
- * Bugs that the simulator found in released code. Planting them again shows that the simulator still finds them.
- * `../regressions.txt` describes each.
+ * Bugs that the simulator found in released code. Planting them again shows that the simulator still finds
+ * them. `../regressions.txt` describes each.
  */
 import { type Mutant, mutant } from "./mutant.ts";
 

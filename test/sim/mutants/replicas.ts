@@ -50,9 +50,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     "        learners: learnersOf(set).filter(isThere).sort(),\n",
     "        learners: [],\n",
   ),
-  // Sealing a removed replica does no harm to the data. A new replica of the group starts only when the old one's data
-  // are deleted, and before that every older seal is flushed. The new replica then reports its own progress. The bug
-  // only delays the expiry of keys.
+  // Sealing a removed replica does no harm to the data. A new replica of the group starts only when the old
+  // one's data are deleted, and before that every older seal is flushed. The new replica then reports its own
+  // progress. The bug only delays the expiry of keys.
   mutant(
     "removed-replica-is-sealed",
     "src/replica/seal-tracker.ts",

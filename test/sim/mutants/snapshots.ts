@@ -1,6 +1,6 @@
 /**
- * Bugs of snapshot streams: parts that are lost or late, parts of an abandoned stream, streams that resume after a
- * disconnect, and the step that replaces a replica's data and log.
+ * Bugs of snapshot streams: parts that are lost or late, parts of an abandoned stream, streams that resume
+ * after a disconnect, and the step that replaces a replica's data and log.
  */
 import { type Mutant, mutant } from "./mutant.ts";
 

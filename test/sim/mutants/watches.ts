@@ -14,7 +14,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     "logStore.group(replica.group), replica.appliedIndex, request",
     "logStore.group(replica.group), logStore.group(replica.group).lastIndex, request",
   ),
-  // The feed reads only effects, so a retry or a failed condition can cause an event only by logging a mutation.
+  // The feed reads only effects, so a retry or a failed condition can cause an event only by logging a
+  // mutation.
   mutant(
     "retry-causes-an-event",
     "src/replica/write/executor.ts",

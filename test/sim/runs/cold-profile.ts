@@ -14,7 +14,10 @@ const STALL_CHANCE = 200;
 /** One in so many nodes cannot read without waiting. */
 const UNSUPPORTED_CHANCE = 6;
 
-/** Gives a third of the runs cold disks, small caches, and engines that soon slow their writers down. The other runs stay as they are. */
+/**
+ * Gives a third of the runs cold disks, small caches, and engines that soon slow their writers down. The
+ * other runs stay as they are.
+ */
 export function withColdDisks(random: Random, profile: Profile, options: SimulationOptions): Profile {
   const isDrawn = random.below(3) === 0;
   if (!(options.isCold ?? isDrawn)) return profile;

@@ -3,8 +3,9 @@ import { Parked } from "../../../src/replica/disk/parked.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 /**
- * Counts how often the nodes have waited for their disks, so that a test can tell that a run reaches that code. Nodes do not count parked
- * requests and entries, so this class wraps two of their methods until it is disposed.
+ * Counts how often the nodes have waited for their disks, so that a test can tell that a run reaches that
+ * code. Nodes do not count parked requests and entries, so this class wraps two of their methods until it is
+ * disposed.
  */
 export class DiskWaits implements Disposable {
   readonly counts = { parkedReads: 0, parkedWrites: 0, applyWaits: 0, pauses: 0, stops: 0 };

@@ -1,4 +1,7 @@
-/** By former name: the flags, scenarios and faults that were renamed. Saved commands may still use the former names. */
+/**
+ * By former name: the flags, scenarios and faults that were renamed. Saved commands may still use the former
+ * names.
+ */
 const RENAMED: Readonly<Record<string, string>> = {
   "--course": "--scenario",
   homecoming: "rejoin",

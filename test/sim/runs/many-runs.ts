@@ -23,7 +23,8 @@ const RUNS_PER_PROCESS = 200;
 const RUN_MS_MAX = 600_000;
 
 const ENGINE_OPTIONS = {
-  // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever none is free.
+  // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever
+  // none is free.
   BUN_JSC_useWasmFastMemory: "0",
   // A run has no hot loop, so the top tier of the JIT compiler costs more CPU time than it saves.
   BUN_JSC_useFTLJIT: "0",
@@ -33,7 +34,10 @@ const ENGINE_OPTIONS = {
   BUN_JSC_largeHeapSize: String(256 * 1024 * 1024),
 } as const;
 
-/** Runs many seeds in worker processes. If a process ends or hangs during a run, that run has failed. Throws if a process does not start. */
+/**
+ * Runs many seeds in worker processes. If a process ends or hangs during a run, that run has failed. Throws
+ * if a process does not start.
+ */
 export async function runMany(parts: ManyRuns): Promise<void> {
   const { options, runs, workers, done } = parts;
   let next = 0;

@@ -2,7 +2,10 @@ import { type GroupId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { messageText } from "../../support/raft/message-text.ts";
 
-/** A message between replicas, as `--trace` shows it when it is sent. Groups have the names that the checks give them. */
+/**
+ * A message between replicas, as `--trace` shows it when it is sent. Groups have the names that the checks
+ * give them.
+ */
 export function messageLine(group: GroupId, message: GroupMessage): string {
   const name = group === SYSTEM_GROUP ? "the system group" : `shard ${group - 1}`;
   return `${message.from} to ${message.to}, ${name}: ${contentOf(message)}`;

@@ -5,7 +5,10 @@ import type { Scenario } from "../scenarios/scenarios.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
-  /** How many nodes found the cluster. With 0 the seed decides. More nodes join in most runs that change members. */
+  /**
+   * How many nodes found the cluster. With 0 the seed decides. More nodes join in most runs that change
+   * members.
+   */
   readonly nodes: number;
   /** The kinds of faults that may happen. With `undefined` the seed decides. */
   readonly faults: readonly FaultKind[] | undefined;
@@ -23,7 +26,7 @@ export interface SimulationOptions {
   readonly minutes: number;
   /** How many clients there are. With 0 the seed decides. */
   readonly clients: number;
-  /** The most operations that the clients start. */
+  /** The maximum number of operations that the clients start. */
   readonly operationsMax: number;
   /** The numbers of the planned faults that happen. With `undefined` all of them do. */
   readonly only: readonly number[] | undefined;

@@ -19,9 +19,15 @@ export interface Profile {
   /** The number of replicas of each shard. */
   readonly replicas: number;
   readonly shards: number;
-  /** The number of initial groups, which split on request. `auto`: the cluster decides. `undefined`: one group per shard. */
+  /**
+   * The number of initial groups, which split on request. `auto`: the cluster decides. `undefined`: one group
+   * per shard.
+   */
   readonly groups?: number | "auto" | undefined;
-  /** Whether clients use keys of several shards atomically, which pins a single group, and needs the coordinator among several. */
+  /**
+   * Whether clients use keys of several shards atomically, which pins a single group, and needs the
+   * coordinator among several.
+   */
   readonly spansShards?: boolean;
   /** The wall clock of each node is off by up to this much from the start. */
   readonly skewMsMax?: number;
@@ -41,9 +47,13 @@ export interface Profile {
   readonly normal: { readonly syncMs: number; readonly latencyMs: number };
   /** The kinds of faults that happen. */
   readonly kinds: readonly FaultKind[];
-  /** The clock drift that the nodes are configured for: 0 without leases, otherwise at least the real drift. */
+  /**
+   * The clock drift that the nodes are configured for: 0 without leases, otherwise at least the real drift.
+   */
   readonly leaseDriftPercent: number;
-  /** Nodes that are down for longer are replaced. Most runs have the default, which is longer than the run. */
+  /**
+   * Nodes that are down for longer are replaced. Most runs have the default, which is longer than the run.
+   */
   readonly lostAfterMs: number;
   /** Whether there are leaderless keyspaces too. */
   readonly isLeaderless: boolean;
@@ -62,8 +72,8 @@ export interface Profile {
 }
 
 /**
- * Draws a profile. Options override what is drawn. Scenarios have their own `scenarioRandom`, so that a new one does
- * not change the runs without a scenario.
+ * Draws a profile. Options override what is drawn. Scenarios have their own `scenarioRandom`, so that a new
+ * one does not change the runs without a scenario.
  */
 export function drawProfile(random: Random, scenarioRandom: Random, options: SimulationOptions): Profile {
   // Few keys, so that operations conflict, or so many that the data fill several levels of the engine.
@@ -146,7 +156,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   };
 }
 
-/** Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard. Upgrades begin with those. */
+/**
+ * Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard.
+ * Upgrades begin with those.
+ */
 function drawGroups(random: Random, { scenario, shards }: Profile): Partial<Profile> {
   if (!["any", "churn", "snapshots", "upgrade"].includes(scenario)) return {};
   if (scenario === "upgrade" || random.below(3) === 0) return { spansShards: random.below(2) === 0 };
@@ -378,7 +391,8 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
       leaseDriftPercent: random.below(4) === 0 ? leaseDriftPercent : 0,
       kinds: hasMembers ? [...gentle, "members"] : gentle,
       lostAfterMs: DEFAULT_TIMING_OPTIONS.lostAfterMs,
-      // Small appends, so that an entry of an earlier term arrives before the first one of the leader's own term.
+      // Small appends, so that an entry of an earlier term arrives before the first one of the leader's own
+      // term.
       sizes: {
         ...sizes,
         replication: {

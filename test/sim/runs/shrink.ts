@@ -1,7 +1,7 @@
 import type { RunResult } from "../simulation.ts";
 import type { SimulationOptions } from "./options.ts";
 
-/** The most runs that the search takes. */
+/** The maximum number of runs that the search takes. */
 const RUNS_MAX = 150;
 /** How many shorter durations are tried. */
 const SHORTER_TIMES = 6;
@@ -10,16 +10,18 @@ export interface Shrinking {
   /** The options that failed, and the result. */
   readonly options: SimulationOptions;
   readonly failure: RunResult;
-  /** Runs a candidate. A run that takes too long must be stopped and must count as another kind of failure. */
+  /**
+   * Runs a candidate. A run that takes too long must be stopped and must count as another kind of failure.
+   */
   readonly attempt: (candidate: SimulationOptions) => Promise<RunResult>;
   /** Called with a line for each smaller run that fails in the same way. */
   readonly print: (line: string) => void;
 }
 
 /**
- * Searches for a smaller run with the same failure: less time, and fewer faults, nodes, clients and operations. The
- * failure may be of another node, shard or entry, but must be of the same kind. Returns the smallest failing options
- * that were found.
+ * Searches for a smaller run with the same failure: less time, and fewer faults, nodes, clients and
+ * operations. The failure may be of another node, shard or entry, but must be of the same kind. Returns the
+ * smallest failing options that were found.
  */
 export async function shrink({ options, failure, attempt, print }: Shrinking): Promise<SimulationOptions> {
   const kind = kindOfProblem(failure.problem);

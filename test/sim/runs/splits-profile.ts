@@ -6,7 +6,10 @@ import type { Profile } from "./profile.ts";
 /** Automatic splits begin this long after a node has joined. */
 const GROWTH_MS = 3000;
 
-/** How the scenario `splits` changes a drawn profile. Its runs are short and have few clients, so that thousands are affordable. */
+/**
+ * How the scenario `splits` changes a drawn profile. Its runs are short and have few clients, so that
+ * thousands are affordable.
+ */
 export function drawSplits(random: Random, { sizes, kinds, collectionBytes }: Profile): Partial<Profile> {
   const isAutomatic = random.below(12) === 0;
   const [nodes, joiners, replicas] = isAutomatic ? [3, 1, 3] : CLUSTERS[random.below(CLUSTERS.length)]!;
@@ -16,7 +19,8 @@ export function drawSplits(random: Random, { sizes, kinds, collectionBytes }: Pr
   // A cluster that gains one node and loses another has not grown.
   const excluded = ["members", ...(isAutomatic ? DAMAGING : [])];
   const planned = kinds.filter((kind) => !excluded.includes(kind) && random.below(3) === 0);
-  // A large memtable keeps a split unflushed, so that a restart replays it. A small one lets the log be compacted, so that a member skips it.
+  // A large memtable keeps a split unflushed, so that a restart replays it. A small one lets the log be
+  // compacted, so that a member skips it.
   const memtableBytes = random.below(3) === 0 ? 1 << 17 : 2048 << random.below(2);
   return {
     nodes,

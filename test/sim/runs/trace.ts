@@ -2,8 +2,8 @@
 const EVENTS_KEPT = 40;
 
 /**
- * The trace of a run: a hash of everything that happened, which is the same in all runs of a seed, and the events for people
- * to read.
+ * The trace of a run: a hash of everything that happened, which is the same in all runs of a seed, and the
+ * events for people to read.
  */
 export class Trace {
   readonly #nowMs: () => number;

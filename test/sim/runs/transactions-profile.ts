@@ -6,7 +6,10 @@ import { drawSplits } from "./splits-profile.ts";
 /** A wall clock that is off by less than half a second is trusted, so these differences reach the logs. */
 const SKEW_MS_MAX = 200;
 
-/** How the scenario `transactions` changes a drawn profile. It is as short as `splits`, and most of its runs begin with several groups. */
+/**
+ * How the scenario `transactions` changes a drawn profile. It is as short as `splits`, and most of its runs
+ * begin with several groups.
+ */
 export function drawTransactions(random: Random, drawn: Profile): Partial<Profile> {
   const changes = drawSplits(random, drawn);
   return {

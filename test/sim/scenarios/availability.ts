@@ -27,9 +27,15 @@ export interface AvailabilityOptions {
 const SHARD = shardId(0);
 /** A client that reaches a healthy majority is served within this time. */
 const SERVED_MS = 1000;
-/** Within an election timeout and a half, a leader that is cut off steps down or hears the next leader, and tells its clients. */
+/**
+ * Within an election timeout and a half, a leader that is cut off steps down or hears the next leader, and
+ * tells its clients.
+ */
 const TOLD_MS = (1.5 * DEFAULT_TIMINGS.electionTicks + 4) * DEFAULT_TIMINGS.tickMs;
-/** An election timeout until the leader steps down, if its followers still hear it, the longest one, and the election. */
+/**
+ * An election timeout until the leader steps down, if its followers still hear it, the longest one, and the
+ * election.
+ */
 const ELECTED_MS = 3 * DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs + 200;
 /** Longest duration of one step. */
 const STEP_MS = 7500;
@@ -53,10 +59,10 @@ interface Roles {
 }
 
 /**
- * A majority of the nodes is healthy all the time: it runs, its nodes reach each other, and its disks have room. So
- * every client that reaches it must be served within a second, whatever happened to the rest. Clients lose all nodes for
- * a while, or some of them; leaders are cut off while they have writes under way; disks of leaders fill up; packets are
- * lost.
+ * A majority of the nodes is healthy all the time: it runs, its nodes reach each other, and its disks have
+ * room. So every client that reaches it must be served within a second, whatever happened to the rest.
+ * Clients lose all nodes for a while, or some of them; leaders are cut off while they have writes under way;
+ * disks of leaders fill up; packets are lost.
  */
 export class Availability {
   readonly #options: AvailabilityOptions;
@@ -102,7 +108,10 @@ export class Availability {
     for (const writer of this.#writers) writer.stop();
   }
 
-  /** A node is cut off from the others, and clients lose all nodes for some seconds. They return while it is cut off. */
+  /**
+   * A node is cut off from the others, and clients lose all nodes for some seconds. They return while it is
+   * cut off.
+   */
   readonly #loseClients = async ({ leader, others }: Roles): Promise<void> => {
     const { random, network, machines, trace } = this.#options;
     const cut = [leader, ...others][random.below(3)]!;
@@ -123,8 +132,8 @@ export class Availability {
   };
 
   /**
-   * The leader is cut off from a majority, but not from the clients, which have writes under way. If there are five nodes, it may
-   * keep a follower.
+   * The leader is cut off from a majority, but not from the clients, which have writes under way. If there
+   * are five nodes, it may keep a follower.
    */
   readonly #cutOffLeader = async ({ leader, term, others }: Roles): Promise<void> => {
     const { random, clock, network, trace, fail } = this.#options;
@@ -206,7 +215,10 @@ export class Availability {
       this.#options.fail(`${changes} elections in ${LOSS_MS} ms with ${LOSS_PERCENT}% of all packets lost`);
   };
 
-  /** Waits until each of `writers` is served by an increment that began after `sinceMs`. Fails after `untilMs`. */
+  /**
+   * Waits until each of `writers` is served by an increment that began after `sinceMs`. Fails after
+   * `untilMs`.
+   */
   async #served(
     when: string,
     untilMs: number,

@@ -1,6 +1,7 @@
 /**
- * Backs the cluster up during the faults: continuously, or with one snapshot after the other. The command is interrupted and killed now
- * and then. In the end every archive is compared with the committed writes, and some backups are restored (`restored-cluster.ts`).
+ * Backs the cluster up during the faults: continuously, or with one snapshot after the other. The command is
+ * interrupted and killed now and then. In the end every archive is compared with the committed writes, and
+ * some backups are restored (`restored-cluster.ts`).
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
@@ -120,7 +121,10 @@ export class SimulatedBackups {
     return (await Promise.all(directories.map(openBackup))).filter((backup) => backup !== undefined);
   }
 
-  /** With exactly the committed writes and their times, every `--until` selects a prefix of each key's writes, and divides no transaction. */
+  /**
+   * With exactly the committed writes and their times, every `--until` selects a prefix of each key's writes,
+   * and divides no transaction.
+   */
   async #checkArchive(backup: Backup): Promise<void> {
     if (backup.archive === undefined) return;
     const summaryOf = (writes: readonly DatedWrite[]): ReadonlyMap<string, string> => {
@@ -182,8 +186,9 @@ export class SimulatedBackups {
 }
 
 /**
- * Without transactions across groups, a backup is complete as soon as its snapshots are. If the command is killed then, the archive may end
- * before the last snapshot, and the groups are saved at different moments, as without `--follow`.
+ * Without transactions across groups, a backup is complete as soon as its snapshots are. If the command is
+ * killed then, the archive may end before the last snapshot, and the groups are saved at different moments,
+ * as without `--follow`.
  */
 function completeMsOf({ archive, manifest, untilMs }: Backup): number {
   return archive === undefined || needsArchive(manifest) ? untilMs : archive.untilMs;

@@ -10,7 +10,10 @@ export interface FounderDiskLossOptions {
   readonly faults: Pick<SimulatedFaults, "takeDown" | "bringUp" | "cutOff" | "wipe">;
 }
 
-/** Long enough for a majority of the founders to elect a leader and to commit something, if they were allowed to. */
+/**
+ * Long enough for a majority of the founders to elect a leader and to commit something, if they were allowed
+ * to.
+ */
 const WITHOUT_MS = 1500;
 /** Longest time until a disk is lost in runs that lose it while the founders still record each other. */
 const NOTING_MS_MAX = 600;
@@ -20,12 +23,12 @@ const MEETING_MS = 2500;
 const REPLACED_MS_MAX = 300;
 
 /**
- * A minority of the founders starts late or is cut off. One of the others loses its disk. It then meets the late
- * founders with an empty disk, while the founders that knew it are down or cut off.
+ * A minority of the founders starts late or is cut off. One of the others loses its disk. It then meets the
+ * late founders with an empty disk, while the founders that knew it are down or cut off.
  *
- * Each half of this run has a majority of the founders. The two have only one founder in common, and that one has lost
- * all its promises. So no majority may serve before all founders have met. Call this when the machines have just
- * booted.
+ * Each half of this run has a majority of the founders. The two have only one founder in common, and that one
+ * has lost all its promises. So no majority may serve before all founders have met. Call this when the
+ * machines have just booted.
  */
 export async function loseFounderDisk({
   clock,
@@ -51,7 +54,8 @@ export async function loseFounderDisk({
   if (!faults.wipe(lost)) return;
   const meetingMs = MEETING_MS * (1 + random.float());
   for (const machine of absent) faults.bringUp(machine);
-  // A founder that is only cut off keeps its memory. One that was down restarts with what it wrote to its disk.
+  // A founder that is only cut off keeps its memory. One that was down restarts with what it wrote to its
+  // disk.
   const away = random.below(2) === 0 ? known.filter((machine) => faults.takeDown(machine)) : [];
   faults.cutOff(known, meetingMs);
   await sleep(random.float() * REPLACED_MS_MAX);

@@ -23,11 +23,11 @@ const REIGN_MS_MAX = 800;
 const DURABLE_MS = 120;
 
 /**
- * Leaders change faster than they replicate their entries (figure 8 of the Raft paper). Most leaders of the group are
- * cut off before any follower has their first entry, and go on to append for themselves. They are reconnected when the
- * next leader is elected, which may be cut off as well. So some logs have entries of earlier terms that other nodes
- * never got. A later leader replicates them to a majority or overwrites them. Leaders that change the members are cut
- * off in the same way.
+ * Leaders change faster than they replicate their entries (figure 8 of the Raft paper). Most leaders of the
+ * group are cut off before any follower has their first entry, and go on to append for themselves. They are
+ * reconnected when the next leader is elected, which may be cut off as well. So some logs have entries of
+ * earlier terms that other nodes never got. A later leader replicates them to a majority or overwrites them.
+ * Leaders that change the members are cut off in the same way.
  */
 export class Figure8 {
   readonly #options: Figure8Options;
@@ -43,7 +43,8 @@ export class Figure8 {
   }
 
   /**
-   * Called for each Raft message before it is sent. Messages of a node that is cut off arrive once it is reconnected.
+   * Called for each Raft message before it is sent. Messages of a node that is cut off arrive once it is
+   * reconnected.
    */
   onMessage(group: GroupId, message: GroupMessage): void {
     if (group !== this.#options.group || message.kind !== "append") return;

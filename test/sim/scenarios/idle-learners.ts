@@ -13,13 +13,16 @@ export interface IdleLearnersOptions {
   readonly trace: (event: string) => void;
 }
 
-/** Longest time between a learner's acknowledgement and the disconnect. The leader may have received it or not. */
+/**
+ * Longest time between a learner's acknowledgement and the disconnect. The leader may have received it or
+ * not.
+ */
 const BREAK_MS_MAX = 60;
 
 /**
- * While there are no writes, the connection between a learner and its leader breaks just when the learner has caught
- * up, once in each group. No new entry will show the leader that the learner is still there, but the learner must be
- * promoted all the same.
+ * While there are no writes, the connection between a learner and its leader breaks just when the learner has
+ * caught up, once in each group. No new entry will show the leader that the learner is still there, but the
+ * learner must be promoted all the same.
  */
 export class IdleLearners {
   readonly #options: IdleLearnersOptions;

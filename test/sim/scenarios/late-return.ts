@@ -22,8 +22,9 @@ const FORGET_MS = 3_500;
 const POLL_MS = 200;
 
 /**
- * A node is cut off until other nodes have taken over its shards and forgotten the deletions that it missed. Then it reaches all nodes
- * except the leader of the system group. So its shards add it again before it learns that they had removed it.
+ * A node is cut off until other nodes have taken over its shards and forgotten the deletions that it missed.
+ * Then it reaches all nodes except the leader of the system group. So its shards add it again before it
+ * learns that they had removed it.
  */
 export async function returnLate(options: LateReturnOptions): Promise<void> {
   const { clock, founders, network, random, shards, trace, untilMs } = options;

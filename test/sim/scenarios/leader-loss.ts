@@ -50,13 +50,13 @@ interface Roles {
 }
 
 /**
- * Leaders lose their leadership, or must keep it, in the most difficult ways. A leader is cut off while its clock is
- * slow and the others' clocks are fast. It is cut off while it transfers its leadership. A follower that does not hear
- * the leader asks for the vote of one that does, or that has just restarted. All the while the leader gets lease reads,
- * and none may be stale.
+ * Leaders lose their leadership, or must keep it, in the most difficult ways. A leader is cut off while its
+ * clock is slow and the others' clocks are fast. It is cut off while it transfers its leadership. A follower
+ * that does not hear the leader asks for the vote of one that does, or that has just restarted. All the while
+ * the leader gets lease reads, and none may be stale.
  *
- * Few other faults happen in these runs, so more can be checked: no node is elected while a majority hears the leader,
- * a leader without followers steps down, and a follower without a leader asks for votes in time.
+ * Few other faults happen in these runs, so more can be checked: no node is elected while a majority hears
+ * the leader, a leader without followers steps down, and a follower without a leader asks for votes in time.
  */
 export class LeaderLoss {
   readonly #options: LeaderLossOptions;
@@ -145,7 +145,8 @@ export class LeaderLoss {
   };
 
   /**
-   * The rival does not hear the leader. The witness does, but has restarted by the time the rival asks for its vote.
+   * The rival does not hear the leader. The witness does, but has restarted by the time the rival asks for
+   * its vote.
    */
   readonly #restartWitness = async ({ leader, witness, rival }: Roles): Promise<void> => {
     const { random, faults, trace } = this.#options;
@@ -179,8 +180,8 @@ export class LeaderLoss {
   };
 
   /**
-   * The rival returns just when the leader is cut off. Its log is too short to be elected, but it asks for votes all
-   * the same.
+   * The rival returns just when the leader is cut off. Its log is too short to be elected, but it asks for
+   * votes all the same.
    */
   readonly #returnLate = async ({ leader, witness, rival }: Roles): Promise<void> => {
     const { clock, random, trace, fail } = this.#options;

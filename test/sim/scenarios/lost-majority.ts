@@ -1,10 +1,11 @@
 /**
- * More than half of the nodes lose their disks for good, at a moment when the others may lag. An operator recovers the cluster from the
- * nodes that are left, which may crash at any disk operation meanwhile; the operator tries again. In the end the lost nodes come back
- * after all, with their old disks.
+ * More than half of the nodes lose their disks for good, at a moment when the others may lag. An operator
+ * recovers the cluster from the nodes that are left, which may crash at any disk operation meanwhile; the
+ * operator tries again. In the end the lost nodes come back after all, with their old disks.
  *
- * No acknowledged write may be lost that a surviving replica had, and a node that comes back may neither vote nor serve. The checks of the
- * other scenarios do not apply: they take it for granted that a majority keeps its disks.
+ * No acknowledged write may be lost that a surviving replica had, and a node that comes back may neither vote
+ * nor serve. The checks of the other scenarios do not apply: they take it for granted that a majority keeps
+ * its disks.
  */
 import { groupId, nodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { type ClusterStatus, NO_SESSION } from "../../../protocol/messages.ts";

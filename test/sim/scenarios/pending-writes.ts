@@ -21,8 +21,9 @@ const WRITES_MS = 300;
 const PENDING_MS = 240;
 
 /**
- * Takes a group through each event that the state of its write path must survive, always with writes in flight. Each step waits for a
- * condition and not for a time, so every run has all steps, whatever the seed and the timing of the code.
+ * Takes a group through each event that the state of its write path must survive, always with writes in
+ * flight. Each step waits for a condition and not for a time, so every run has all steps, whatever the seed
+ * and the timing of the code.
  */
 export class PendingWrites {
   readonly #options: PendingWritesOptions;

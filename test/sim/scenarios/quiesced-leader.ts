@@ -1,8 +1,8 @@
 /**
- * Once all clients are done and the groups are quiescent, the leader of one group is cut off from all others. Then the
- * others get a request, and the old leader gets none: only its broken connections can tell it about the partition. It
- * must give up its leadership within the time that it takes to detect them, plus an election timeout. After that it
- * must report the age of its data.
+ * Once all clients are done and the groups are quiescent, the leader of one group is cut off from all others.
+ * Then the others get a request, and the old leader gets none: only its broken connections can tell it about
+ * the partition. It must give up its leadership within the time that it takes to detect them, plus an
+ * election timeout. After that it must report the age of its data.
  *
  * This comes last, since no group stays quiescent for long enough while clients are active.
  */
@@ -97,7 +97,8 @@ export class QuiescedLeader {
   }
 
   /**
-   * The others have committed something since the partition began, so the node's data must be at least as old as that.
+   * The others have committed something since the partition began, so the node's data must be at least as old
+   * as that.
    */
   async #checkAge(machine: SimulatedMachine, shard: ShardId, sinceMs: number): Promise<void> {
     const { clock, shards, fail } = this.#options;

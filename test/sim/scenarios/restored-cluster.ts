@@ -1,4 +1,7 @@
-/** A new cluster on a network of its own, into which a backup is restored while its nodes and the command fail. */
+/**
+ * A new cluster on a network of its own, into which a backup is restored while its nodes and the command
+ * fail.
+ */
 import { type KeyspaceId, nodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { restore } from "../../../src/backup/restore/restore.ts";
 import type { Client } from "../../../src/client/cluster-client.ts";
@@ -190,7 +193,9 @@ export class RestoredCluster implements Disposable {
   }
 }
 
-/** The start of a watch is a linearizable read of every group, and needs the same feature level as a restore. */
+/**
+ * The start of a watch is a linearizable read of every group, and needs the same feature level as a restore.
+ */
 async function readAllGroups(client: Client): Promise<void> {
   using watcher = client.watch();
   await watcher.ready;

@@ -16,9 +16,9 @@ const NEXT_MS_MAX = 1500;
 const RETRY_MS = 100;
 
 /**
- * The founders begin at one of the earlier feature levels. One after the other is stopped or killed and comes back with the newest one, while the
- * next may still be on its way down. In some runs one of them goes back to the old level for a while, which must work until the last
- * node is upgraded.
+ * The founders begin at one of the earlier feature levels. One after the other is stopped or killed and comes
+ * back with the newest one, while the next may still be on its way down. In some runs one of them goes back
+ * to the old level for a while, which must work until the last node is upgraded.
  *
  * A node at the old level stops with an error if it meets a log command that came later.
  */

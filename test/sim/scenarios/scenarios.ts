@@ -4,7 +4,10 @@ export const SCENARIOS = [
   "any",
   /** Nodes are drained and undrained in quick succession, so replicas leave nodes and return. */
   "churn",
-  /** A replica returns to a node while another member of its group is down. The two then meet with an old configuration. */
+  /**
+   * A replica returns to a node while another member of its group is down. The two then meet with an old
+   * configuration.
+   */
   "rejoin",
   /** A founder loses its disk before all founders have met. */
   "bootstrap",
@@ -12,33 +15,60 @@ export const SCENARIOS = [
   "snapshots",
   /** Leaders change faster than they replicate their entries (figure 8 of the Raft paper). */
   "figure-8",
-  /** Leaders lose their leadership, or must keep it, while clients read by their leases. Few other faults happen. */
+  /**
+   * Leaders lose their leadership, or must keep it, while clients read by their leases. Few other faults
+   * happen.
+   */
   "leader-loss",
   /** A majority is healthy all the time, whatever happens to the rest: every client must be served soon. */
   "availability",
-  /** One wall clock after the other is wrong, but one at a time. Keys and sessions must expire in time all the same. */
+  /**
+   * One wall clock after the other is wrong, but one at a time. Keys and sessions must expire in time all the
+   * same.
+   */
   "wrong-clock",
-  /** Leaderless keyspaces without repairs, on nodes that can't always reach each other: each write must reach all replicas by itself. */
+  /**
+   * Leaderless keyspaces without repairs, on nodes that can't always reach each other: each write must reach
+   * all replicas by itself.
+   */
   "hints",
-  /** A replaced node gets its shards back before it learns that it had lost them. Deleted leaderless keys must stay deleted. */
+  /**
+   * A replaced node gets its shards back before it learns that it had lost them. Deleted leaderless keys must
+   * stay deleted.
+   */
   "late-return",
   /** The nodes begin as an old version and are upgraded one by one. */
   "upgrade",
   /** A majority loses its disks for good, and an operator recovers the cluster from the rest. */
   "lost-majority",
-  /** A short run in which groups split, with faults and moves at the steps of each split. It fails unless a group splits. */
+  /**
+   * A short run in which groups split, with faults and moves at the steps of each split. It fails unless a
+   * group splits.
+   */
   "splits",
-  /** Like `splits`, with transactions across groups, skewed clocks, and faults between their locks, commits and finishes. */
+  /**
+   * Like `splits`, with transactions across groups, skewed clocks, and faults between their locks, commits
+   * and finishes.
+   */
   "transactions",
-  /** Watchers follow conditional transactions, flushes and expiry in small pages, and resume from any token, while groups split. */
+  /**
+   * Watchers follow conditional transactions, flushes and expiry in small pages, and resume from any token,
+   * while groups split.
+   */
   "watch",
   /** The same writes are backed up, and restored into new clusters. */
   "backup",
-  /** With writes in flight, requests are repeated, a leader is deposed and returns, one leads from a snapshot, and all lose power. */
+  /**
+   * With writes in flight, requests are repeated, a leader is deposed and returns, one leads from a snapshot,
+   * and all lose power.
+   */
   "writes",
 ] as const;
 
-/** In the scenarios `splits` and `transactions`, the cluster has data by this time, and splits and faults begin. */
+/**
+ * In the scenarios `splits` and `transactions`, the cluster has data by this time, and splits and faults
+ * begin.
+ */
 export const SPLITS_FROM_MS = 900;
 
 export type Scenario = (typeof SCENARIOS)[number];

@@ -29,7 +29,8 @@ const LOOK_MS = 25;
 /** Longest time for which a node is cut off so that the others compact the entries that it lacks. */
 const BEHIND_MS_MAX = 3500;
 /**
- * Longest wait for a stream to reach the part at which it is interrupted, and for its receiver to catch up afterwards.
+ * Longest wait for a stream to reach the part at which it is interrupted, and for its receiver to catch up
+ * afterwards.
  */
 const STREAM_MS_MAX = 1500;
 /** Most interruptions hit one of the first parts, since many streams are short. */
@@ -48,11 +49,11 @@ interface Awaited {
 }
 
 /**
- * Causes snapshot streams, and interrupts them. One node after the other is cut off until the leader's log no longer
- * reaches back to what the node lacks, and is then reconnected. When its stream reaches a chosen part, messages are
- * lost, or the sender or the receiver crashes or is cut off, or the leader transfers its leadership. So streams resume
- * after a disconnect, and new streams follow abandoned ones, from the same leader or another. Their content differs,
- * because clients write and delete all the time.
+ * Causes snapshot streams, and interrupts them. One node after the other is cut off until the leader's log no
+ * longer reaches back to what the node lacks, and is then reconnected. When its stream reaches a chosen part,
+ * messages are lost, or the sender or the receiver crashes or is cut off, or the leader transfers its
+ * leadership. So streams resume after a disconnect, and new streams follow abandoned ones, from the same
+ * leader or another. Their content differs, because clients write and delete all the time.
  */
 export class InterruptedSnapshots {
   readonly #options: InterruptedSnapshotsOptions;
@@ -132,7 +133,10 @@ export class InterruptedSnapshots {
     await this.#until(() => !this.#needsSnapshot(behind, shard), STREAM_MS_MAX);
   }
 
-  /** Reconnects a node, and waits until a snapshot stream to it reaches a part. Resolves to the stream's sender. */
+  /**
+   * Reconnects a node, and waits until a snapshot stream to it reaches a part. Resolves to the stream's
+   * sender.
+   */
   #streamReaches(behind: SimulatedMachine, part: number): Promise<SimulatedMachine | undefined> {
     const { machines, clock } = this.#options;
     const { promise, resolve } = Promise.withResolvers<NodeId | undefined>();
@@ -157,7 +161,8 @@ export class InterruptedSnapshots {
     else if (interruption === "the connection breaks") {
       network.breakConnections(sender.name, receiver.name, random.below(2) === 0 ? "both" : "one");
     } else if (interruption === "the receiver is cut off") await this.#away(receiver, briefMs);
-    // Otherwise the leader abandons the stream and starts another. Leaders with long timeouts send late parts instead.
+    // Otherwise the leader abandons the stream and starts another. Leaders with long timeouts send late parts
+    // instead.
     else if (interruption === "the stream is abandoned")
       await this.#away(receiver, giveUpMs > PATIENT_MS ? longMs : giveUpMs + briefMs);
     else if (interruption === "the sender is cut off") await this.#away(sender, longMs);
@@ -229,7 +234,8 @@ export class InterruptedSnapshots {
 }
 
 /**
- * How a stream is interrupted. Most streams are abandoned: only then is half of a stream left on a running receiver.
+ * How a stream is interrupted. Most streams are abandoned: only then is half of a stream left on a running
+ * receiver.
  */
 const INTERRUPTIONS = [
   "parts are lost",

@@ -1,6 +1,6 @@
 /**
- * Histories of transactions on lists. The value of a key is a list of elements, and no element is written twice. A read therefore
- * shows which writes came before it, and in which order.
+ * Histories of transactions on lists. The value of a key is a list of elements, and no element is written
+ * twice. A read therefore shows which writes came before it, and in which order.
  */
 
 /** One operation of a transaction. */

@@ -4,7 +4,10 @@ import { testSeed } from "../../support/seed.ts";
 import type { ListOperation, ListTransaction } from "./history.ts";
 import { assertStrictlySerializable } from "./serializability.ts";
 
-/** A transaction such as `append x 1, read y 2 3`. By default all are committed, concurrent and on different connections. */
+/**
+ * A transaction such as `append x 1, read y 2 3`. By default all are committed, concurrent and on different
+ * connections.
+ */
 type Sample = string | readonly [string, Partial<ListTransaction>];
 
 function check(samples: readonly Sample[]): void {
@@ -96,7 +99,10 @@ test("a cycle shows its transactions and the reason for each step", () => {
   );
 });
 
-/** Executes random transactions one at a time, and reports overlapping times. Unknown ones commit late or never. */
+/**
+ * Executes random transactions one at a time, and reports overlapping times. Unknown ones commit late or
+ * never.
+ */
 function serialHistory(random: Random): ListTransaction[] {
   let lists = new Map<string, { readonly elements: readonly string[]; readonly expires?: boolean }>();
   let serial = 0;

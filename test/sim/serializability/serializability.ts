@@ -1,6 +1,7 @@
 /**
- * Checks that a history of transactions on lists is strictly serializable: one serial order explains all replies and respects real
- * time. Transactions of one connection that share a key must also keep the order in which they were sent.
+ * Checks that a history of transactions on lists is strictly serializable: one serial order explains all
+ * replies and respects real time. Transactions of one connection that share a key must also keep the order in
+ * which they were sent.
  *
  * The checker derives dependencies that every such order must satisfy, and searches them for a cycle:
  *
@@ -10,8 +11,8 @@
  * - real time: a transaction comes before those that were sent after its reply.
  * - pipeline: a transaction comes before later ones of its connection on the same key.
  *
- * Every reported anomaly is real. Some can be missed on keys that are overwritten, deleted or expire, because those writes erase the
- * evidence of their order.
+ * Every reported anomaly is real. Some can be missed on keys that are overwritten, deleted or expire, because
+ * those writes erase the evidence of their order.
  */
 import { type Dependency, DependencyGraph } from "./dependency-graph.ts";
 import { Anomaly, formatTransaction, type ListTransaction } from "./history.ts";
@@ -62,8 +63,8 @@ function orderWithinChain(graph: Graph, chain: Chain): void {
 }
 
 /**
- * No other access to the key can fall between the versions of a chain. So an access that precedes a part of a chain precedes all of
- * it, and likewise for one that follows.
+ * No other access to the key can fall between the versions of a chain. So an access that precedes a part of a
+ * chain precedes all of it, and likewise for one that follows.
  */
 function orderBetweenChains(graph: Graph, chains: readonly Chain[], accesses: readonly Access[]): void {
   const accessesOf = (chain: Chain): Access[] => chain.flatMap(({ write, reads }) => [write, ...reads]);
@@ -83,7 +84,10 @@ function orderBetweenChains(graph: Graph, chains: readonly Chain[], accesses: re
   }
 }
 
-/** An access that found the key missing comes before each write of an element, unless a deletion can lie between them. */
+/**
+ * An access that found the key missing comes before each write of an element, unless a deletion can lie
+ * between them.
+ */
 function orderAbsences(
   graph: Graph,
   chains: readonly Chain[],

@@ -1,4 +1,7 @@
-/** Recovers the order of a key's versions from the lists that were read, and finds the anomalies that need no dependency graph. */
+/**
+ * Recovers the order of a key's versions from the lists that were read, and finds the anomalies that need no
+ * dependency graph.
+ */
 import { Anomaly, formatElement, type ListOperation, type ListTransaction } from "./history.ts";
 
 /** An operation within its history. */
@@ -18,7 +21,9 @@ export interface Version {
   readonly reads: Access[];
 }
 
-/** Versions that follow each other directly: a `set` or an append to a missing key, and the appends after it. */
+/**
+ * Versions that follow each other directly: a `set` or an append to a missing key, and the appends after it.
+ */
 export type Chain = readonly Version[];
 
 /** The chains of one key. Throws an `Anomaly` if no order of the writes explains each read. */

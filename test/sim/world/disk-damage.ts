@@ -1,9 +1,10 @@
 /**
- * Damage that a disk does to durable bytes: a bit flips, or a block is overwritten with a misdirected write. It may hit
- * any file: tables, the manifest, the Raft log, the identity.
+ * Damage that a disk does to durable bytes: a bit flips, or a block is overwritten with a misdirected write.
+ * It may hit any file: tables, the manifest, the Raft log, the identity.
  *
- * One place is left out: the end of the Raft log that no later record confirms as durable. Damage there looks like a
- * write that a power loss cut short, so acknowledged entries may be lost with it (`docs/internals/formats/raft-log.md`).
+ * One place is left out: the end of the Raft log that no later record confirms as durable. Damage there looks
+ * like a write that a power loss cut short, so acknowledged entries may be lost with it
+ * (`docs/internals/formats/raft-log.md`).
  */
 import type { Random } from "../../../src/lib/prng.ts";
 import { DurableEnd } from "../../../src/replica/log/durable-end.ts";
@@ -23,13 +24,16 @@ export interface Damage {
   readonly start: number;
   /** The bytes that are there now. */
   readonly bytes: Uint8Array;
-  /** The whole file after the damage, if it is the identity: a running node replaces that, perhaps with one that has the same bytes there. */
+  /**
+   * The whole file after the damage, if it is the identity: a running node replaces that, perhaps with one
+   * that has the same bytes there.
+   */
   readonly identity: Uint8Array | undefined;
 }
 
 /**
- * Damages a random file. Returns `undefined` if there was nothing to damage. With `isStopped` it mostly hits what only
- * a start reads: the end of the Raft log and the identity.
+ * Damages a random file. Returns `undefined` if there was nothing to damage. With `isStopped` it mostly hits
+ * what only a start reads: the end of the Raft log and the identity.
  */
 export function damageDisk(
   disk: MemoryFileSystem,
@@ -142,8 +146,8 @@ function change(disk: MemoryFileSystem, path: string, start: number, bytes: Uint
 }
 
 /**
- * How much of the segment at `path` is known to be durable after a power loss: `byLog` by the log itself, `anyhow` by
- * the recorded end too.
+ * How much of the segment at `path` is known to be durable after a power loss: `byLog` by the log itself,
+ * `anyhow` by the recorded end too.
  */
 function vouchedEnds(
   disk: MemoryFileSystem,

@@ -1,6 +1,6 @@
 /**
- * A machine of a simulated cluster. Its disk stays, and one process of the node after the other runs on it. The node is
- * the real one. Its clock, disk, network and threads are simulated and can fail at any operation.
+ * A machine of a simulated cluster. Its disk stays, and one process of the node after the other runs on it.
+ * The node is the real one. Its clock, disk, network and threads are simulated and can fail at any operation.
  */
 
 import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
@@ -172,7 +172,10 @@ export class SimulatedMachine implements ReplySink {
     this.boot();
   }
 
-  /** An operator removes the node. If it has no identity yet, the cluster rejects it and it is not started again. */
+  /**
+   * An operator removes the node. If it has no identity yet, the cluster rejects it and it is not started
+   * again.
+   */
   remove(): void {
     this.#isRemoved = true;
   }
@@ -236,8 +239,8 @@ export class SimulatedMachine implements ReplySink {
       historyMs: this.#options.historyMs ?? 0,
       timings: { leaseDriftPercent, lostAfterMs },
     };
-    // If a node starts in spite of the damage, it overwrites the evidence: a damaged identity, or the damaged end of a
-    // log.
+    // If a node starts in spite of the damage, it overwrites the evidence: a damaged identity, or the damaged
+    // end of a log.
     const missed = this.#damages.find((damage) => mustRefuse(this.#disk, damage));
     process.run(() => {
       const node = createNode(env, config, {
@@ -383,7 +386,10 @@ export class SimulatedMachine implements ReplySink {
     this.#disk.capacityBytes = bytes === undefined ? Number.POSITIVE_INFINITY : this.#disk.usedBytes + bytes;
   }
 
-  /** Leaves no room for the engine's files. The Raft log still has room, in the segments that it has allocated. */
+  /**
+   * Leaves no room for the engine's files. The Raft log still has room, in the segments that it has
+   * allocated.
+   */
   fillTables(areFull: boolean): void {
     this.#trace(areFull ? "has no room for tables" : "has room for tables");
     this.#areTablesFull = areFull;
@@ -504,7 +510,10 @@ export class SimulatedMachine implements ReplySink {
     return this.#isServing && !this.isPaused ? this.#node?.components : undefined;
   }
 
-  /** Like `describe`, but by group: a replica that has not applied a split still serves the first shard of the child. */
+  /**
+   * Like `describe`, but by group: a replica that has not applied a split still serves the first shard of the
+   * child.
+   */
   describeGroup(group: GroupId, limit: number): GroupLogStatus | undefined {
     const log = this.components?.host.group(group)?.describeLog(limit);
     return log && Object.assign(log, { node: this.#options.member.id });

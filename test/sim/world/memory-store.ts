@@ -1,8 +1,8 @@
 import type { BackupStore, FileSink } from "../../../src/backup/store/store.ts";
 
 /**
- * Stands in for a directory or a bucket, because the real stores use the system's files and HTTP. A file appears when it is finished.
- * Every step awaits `delay`, which never resolves in a process that has ended.
+ * Stands in for a directory or a bucket, because the real stores use the system's files and HTTP. A file
+ * appears when it is finished. Every step awaits `delay`, which never resolves in a process that has ended.
  */
 export class MemoryStore implements BackupStore {
   readonly location: string;

@@ -35,8 +35,8 @@ const HEADER_BYTES = 10;
 const CHECKSUM_BYTES = 4;
 
 /**
- * Splits what a node sends at once into its frames. Bytes that are no frames, such as a connection's preamble, are one
- * piece.
+ * Splits what a node sends at once into its frames. Bytes that are no frames, such as a connection's
+ * preamble, are one piece.
  */
 export function messageFrames(bytes: Uint8Array): Piece[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

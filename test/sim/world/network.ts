@@ -1,12 +1,13 @@
 /**
- * A network between simulated processes, on a virtual clock. It carries ordered byte streams. Chunks are split at
- * random places and delayed. A link between two machines can stall or refuse, each direction separately. A stalled link
- * delivers its bytes later, as TCP does after a cut cable. A connection can break for both sides, or for one while the
- * other does not notice. A machine without power is silent, and resets old connections once it is back.
+ * A network between simulated processes, on a virtual clock. It carries ordered byte streams. Chunks are
+ * split at random places and delayed. A link between two machines can stall or refuse, each direction
+ * separately. A stalled link delivers its bytes later, as TCP does after a cut cable. A connection can break
+ * for both sides, or for one while the other does not notice. A machine without power is silent, and resets
+ * old connections once it is back.
  *
- * TCP neither loses nor reorders bytes within a connection, and neither does this network. But Raft must tolerate more,
- * and nodes drop messages when a queue is full. So single Raft messages can be lost, duplicated and reordered on
- * demand. The amount of data in flight has no bound.
+ * TCP neither loses nor reorders bytes within a connection, and neither does this network. But Raft must
+ * tolerate more, and nodes drop messages when a queue is full. So single Raft messages can be lost,
+ * duplicated and reordered on demand. The amount of data in flight has no bound.
  */
 import type { GroupId } from "../../../protocol/ids.ts";
 import {
@@ -47,13 +48,19 @@ export class MemoryNetwork {
   latencyMsMax = 2;
   /** The percentage of packets that are lost. TCP sends them again, so bytes arrive late, and in order. */
   packetLossPercent = 0;
-  /** The percentage of messages of Raft, gossip and leaderless keyspaces that are lost, duplicated, or overtaken by the next one. */
+  /**
+   * The percentage of messages of Raft, gossip and leaderless keyspaces that are lost, duplicated, or
+   * overtaken by the next one.
+   */
   lossPercent = 0;
   repeatPercent = 0;
   reorderPercent = 0;
   /** A Raft message is lost if one of these filters matches it. */
   readonly filters = new Set<MessageFilter>();
-  /** Called with the frames that a process sends at once, before anything happens to them. The bytes are borrowed. */
+  /**
+   * Called with the frames that a process sends at once, before anything happens to them. The bytes are
+   * borrowed.
+   */
   onSend: Observer | undefined;
   /** Called with all bytes that arrive. */
   readonly #observe: Observer;
@@ -94,8 +101,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Disconnects the process on `host`, which has ended. `killed`: the operating system closes its connections.
-   * `powerless`: the other sides are not notified.
+   * Disconnects the process on `host`, which has ended. `killed`: the operating system closes its
+   * connections. `powerless`: the other sides are not notified.
    */
   detach(host: string, how: "killed" | "powerless"): void {
     for (const endpoint of this.#endpoints) {
@@ -117,7 +124,9 @@ export class MemoryNetwork {
     if (state === "refused") this.breakConnections(from, to, "both");
   }
 
-  /** Sets both directions between `host` and each of `others`. `host` itself may be among them and is skipped. */
+  /**
+   * Sets both directions between `host` and each of `others`. `host` itself may be among them and is skipped.
+   */
   setLinks(host: string, others: readonly { readonly name: string }[], state: LinkState): void {
     for (const { name } of others) {
       if (name === host) continue;
@@ -141,8 +150,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Breaks every connection between two hosts. With `one`, only the ends on `a` are notified, and the others stay
-   * half-open.
+   * Breaks every connection between two hosts. With `one`, only the ends on `a` are notified, and the others
+   * stay half-open.
    */
   breakConnections(a: string, b: string, notified: "both" | "one"): void {
     for (const endpoint of [...this.#endpoints]) {
@@ -157,7 +166,10 @@ export class MemoryNetwork {
     return this.random.float() * this.latencyMsMax;
   }
 
-  /** How much later a packet arrives because it was lost, perhaps more than once. `firstMs`: TCP's first timeout. */
+  /**
+   * How much later a packet arrives because it was lost, perhaps more than once. `firstMs`: TCP's first
+   * timeout.
+   */
   retransmissionMs(firstMs: number): number {
     let delayMs = 0;
     for (let timeoutMs = firstMs; this.chance(this.packetLossPercent); timeoutMs *= 2) {

@@ -22,7 +22,10 @@ interface Page {
   readonly hasFailed: boolean;
 }
 
-/** The page cache of a process with far more data than memory: a page is there only for a short time after its fetch. */
+/**
+ * The page cache of a process with far more data than memory: a page is there only for a short time after its
+ * fetch.
+ */
 export class PageCache {
   readonly #disk: ColdDisk;
   readonly #process: SimulatedProcess;

@@ -4,9 +4,9 @@ import type { PageCache } from "./page-cache.ts";
 import type { SimulatedProcess } from "./process.ts";
 
 /**
- * The disk as one process sees it. It fails once the process has ended. Each sync takes `syncMs` milliseconds.
- * `beforeChange` runs before each change, and prevents it by throwing. `gone` gets the path of each file that was
- * removed or renamed. Without a `cache`, files have no reads that do not wait.
+ * The disk as one process sees it. It fails once the process has ended. Each sync takes `syncMs`
+ * milliseconds. `beforeChange` runs before each change, and prevents it by throwing. `gone` gets the path of
+ * each file that was removed or renamed. Without a `cache`, files have no reads that do not wait.
  */
 export function processFiles(
   disk: MemoryFileSystem,

@@ -2,9 +2,9 @@ import type { Clock, Timer } from "../../../src/env/env.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 
 /**
- * A process on a machine of a simulated cluster. Everything that happens to it goes through `run`. So it can pause,
- * like a virtual machine that migrates or a long garbage collection. It can also end at any moment, even during a call.
- * What its code does afterwards has no effect. It is also the clock of its node.
+ * A process on a machine of a simulated cluster. Everything that happens to it goes through `run`. So it can
+ * pause, like a virtual machine that migrates or a long garbage collection. It can also end at any moment,
+ * even during a call. What its code does afterwards has no effect. It is also the clock of its node.
  */
 export class SimulatedProcess implements Clock {
   readonly #world: VirtualClock;

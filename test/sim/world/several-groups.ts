@@ -1,6 +1,6 @@
 /**
- * A small cluster with several groups, for tests that hold a transaction across groups at one of its steps. `n1` is the coordinator.
- * The invariants of `BatchChecks` apply throughout.
+ * A small cluster with several groups, for tests that hold a transaction across groups at one of its steps.
+ * `n1` is the coordinator. The invariants of `BatchChecks` apply throughout.
  */
 import { expect } from "bun:test";
 import { type GroupId, nodeId, shardId } from "../../../protocol/ids.ts";
@@ -90,7 +90,10 @@ export class SeveralGroups {
     return await work;
   }
 
-  /** Waits until the running nodes hold nothing of any batch, and compares the commits with what the groups have applied. */
+  /**
+   * Waits until the running nodes hold nothing of any batch, and compares the commits with what the groups
+   * have applied.
+   */
   async settle(): Promise<void> {
     await this.until(() => this.machines.every((machine) => !machine.isRunning || !remainderOf(machine)));
     this.#checks.checkOutcomes();
@@ -106,7 +109,10 @@ export class SeveralGroups {
     return connection;
   }
 
-  /** Sends commands on a new connection. Resolves to their replies, with errors as their text. It does not advance the clock. */
+  /**
+   * Sends commands on a new connection. Resolves to their replies, with errors as their text. It does not
+   * advance the clock.
+   */
   async pipeline(machine: SimulatedMachine, ...commands: Words[]): Promise<readonly Reply[]> {
     const connection = await this.connect(machine);
     const replies = await connection.send(commands, LIMIT_MS);
@@ -162,8 +168,9 @@ export class SeveralGroups {
   }
 
   /**
-   * Sends a step that uses no key of the coordinator's group, and takes the majority from that group when all its replicas have the commit.
-   * So the keys stay locked, and the next coordinator will find the batch committed.
+   * Sends a step that uses no key of the coordinator's group, and takes the majority from that group when all
+   * its replicas have the commit. So the keys stay locked, and the next coordinator will find the batch
+   * committed.
    */
   async holdCommit(
     machine: SimulatedMachine,
@@ -182,8 +189,9 @@ export class SeveralGroups {
   }
 
   /**
-   * Sends a step that locks in one round, and takes the majority from the shard's group between its lock and its finish. Resolves once the
-   * client has its reply. After `release`, the group elects a leader that has never heard of the finish.
+   * Sends a step that locks in one round, and takes the majority from the shard's group between its lock and
+   * its finish. Resolves once the client has its reply. After `release`, the group elects a leader that has
+   * never heard of the finish.
    */
   async holdFinish(
     shard: number,

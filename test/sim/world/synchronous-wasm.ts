@@ -1,6 +1,6 @@
 /**
- * Until it is disposed of, WebAssembly is compiled on the calling thread. Backups instantiate their checksum on demand, and the virtual
- * clock would otherwise run on for as long as another thread takes.
+ * Until it is disposed of, WebAssembly is compiled on the calling thread. Backups instantiate their checksum
+ * on demand, and the virtual clock would otherwise run on for as long as another thread takes.
  */
 export function synchronousWasm(): Disposable {
   const { instantiate } = WebAssembly;

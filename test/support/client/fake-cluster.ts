@@ -1,6 +1,6 @@
 /**
- * A cluster for tests of the client library. Its nodes use the real protocol on a fake network, and share one store instead of
- * replicating. Tests can make a node fail in all the ways that a client must handle.
+ * A cluster for tests of the client library. Its nodes use the real protocol on a fake network, and share one
+ * store instead of replicating. Tests can make a node fail in all the ways that a client must handle.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
@@ -23,8 +23,8 @@ import { topologyNode } from "../topology-node.ts";
 import type { FakeWorld } from "./fake-world.ts";
 
 /**
- * How a node handles a request: correctly, never, by closing the connection after or before it executes the request, or with a
- * given response.
+ * How a node handles a request: correctly, never, by closing the connection after or before it executes the
+ * request, or with a given response.
  */
 export type Behaviour = "serve" | "ignore" | "executeAndDrop" | "drop" | ClientResponse;
 
@@ -40,7 +40,7 @@ export class FakeCluster {
   term = 1;
   /** The number of executions of each write, by kind and key. */
   readonly executions = new Map<string, number>();
-  /** Most entries in a scan's answer. */
+  /** The maximum number of entries in a scan's answer. */
   scanEntriesMax = 1000;
   /** The contents of each open snapshot. */
   readonly snapshots = new Map<number, ReadonlyMap<string, Uint8Array>>();

@@ -1,6 +1,6 @@
 /**
- * A clock and a network in memory, for tests of the client library. The clock moves only when all current events are handled. So
- * tests never wait for real time, and each run is the same.
+ * A clock and a network in memory, for tests of the client library. The clock moves only when all current
+ * events are handled. So tests never wait for real time, and each run is the same.
  */
 
 import type { ClientEnv } from "../../../src/client/request-runner.ts";

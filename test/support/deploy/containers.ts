@@ -1,6 +1,7 @@
 /**
- * Containers made of Linux namespaces, without a container engine. Each has its own address, mounts and `/etc`, a read-only root and
- * no capabilities. Their network has no route to the outside, and they resolve names only through its hosts file.
+ * Containers made of Linux namespaces, without a container engine. Each has its own address, mounts and
+ * `/etc`, a read-only root and no capabilities. Their network has no route to the outside, and they resolve
+ * names only through its hosts file.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

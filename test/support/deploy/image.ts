@@ -30,7 +30,10 @@ export const IMAGE = {
   healthCheck: instructions("HEALTHCHECK")[0]!.split(" CMD ")[1]!,
 };
 
-/** Runs the build stage in `directory` with the installed dependencies, and returns the directory of the executable. */
+/**
+ * Runs the build stage in `directory` with the installed dependencies, and returns the directory of the
+ * executable.
+ */
 export async function buildExecutable(directory: string): Promise<string> {
   const copies = instructions("COPY").map((line) => line.split(" ").slice(0, -1));
   const [, executable] = copies.pop()!;

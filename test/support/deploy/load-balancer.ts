@@ -1,4 +1,7 @@
-/** `load-balancer.ts <file> <port>:<target port>...`: forwards each loopback connection to the next of the addresses in the file. */
+/**
+ * `load-balancer.ts <file> <port>:<target port>...`: forwards each loopback connection to the next of the
+ * addresses in the file.
+ */
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 

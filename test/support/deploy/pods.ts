@@ -1,4 +1,6 @@
-/** Runs the pods of `deploy/kubernetes/statefulset.yaml` with their own command, variables, mounts and probes. */
+/**
+ * Runs the pods of `deploy/kubernetes/statefulset.yaml` with their own command, variables, mounts and probes.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CommandProcess } from "../command-process.ts";
@@ -28,7 +30,10 @@ export interface Pod {
   readonly node: CommandProcess;
 }
 
-/** All pods share the read-only volumes, such as `tls`. The others belong to one pod, such as `data-flotilla-0`. */
+/**
+ * All pods share the read-only volumes, such as `tls`. The others belong to one pod, such as
+ * `data-flotilla-0`.
+ */
 export async function startPod(network: ContainerNetwork, ordinal: number): Promise<Pod> {
   const pod = `${metadata.name}-${ordinal}`;
   const fields: Record<string, string> = { "metadata.name": pod, "metadata.namespace": NAMESPACE };
@@ -54,7 +59,10 @@ export async function startPod(network: ContainerNetwork, ordinal: number): Prom
   };
 }
 
-/** Returns the HTTP status. Like the kubelet, the probe uses the pod's address and does not verify the certificate. */
+/**
+ * Returns the HTTP status. Like the kubelet, the probe uses the pod's address and does not verify the
+ * certificate.
+ */
 export async function probe({ container }: Pod, name: Probe): Promise<number> {
   await Bun.sleep(PROBE_PERIOD_MS);
   const { path, port, scheme } = TEMPLATE[name].httpGet;

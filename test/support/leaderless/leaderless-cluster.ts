@@ -1,4 +1,7 @@
-/** Hosts of the leaderless mode on one virtual clock, whose messages pass through a network that can lose, delay and cut. */
+/**
+ * Hosts of the leaderless mode on one virtual clock, whose messages pass through a network that can lose,
+ * delay and cut.
+ */
 
 import { featuresAt, THIS_PROGRAM } from "../../../protocol/features.ts";
 import {
@@ -54,7 +57,9 @@ export class LeaderlessCluster {
   lossPercent = 0;
   /** Each frame takes from 1 to this many milliseconds. With 1, frames keep their order. */
   latencyMsMax = 5;
-  /** The bandwidth from one node to another. Frames wait for it in a queue, which drops them when it is full. */
+  /**
+   * The bandwidth from one node to another. Frames wait for it in a queue, which drops them when it is full.
+   */
   bytesPerMs = Number.POSITIVE_INFINITY;
   /** How many frames the nodes have sent each other. */
   frames = 0;

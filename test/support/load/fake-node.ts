@@ -1,4 +1,6 @@
-/** A fake node for tests of the load generator. It uses the binary protocol and gives the configured answers. */
+/**
+ * A fake node for tests of the load generator. It uses the binary protocol and gives the configured answers.
+ */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";

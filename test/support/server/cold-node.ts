@@ -20,7 +20,9 @@ export class ColdNode {
   isFailing = false;
   /** While set, the page cache drops the bytes of each fetch before they are read. */
   isThrashing = false;
-  /** The point lookups that have waited for the disk. Scans always do, such as the search for expired keys. */
+  /**
+   * The point lookups that have waited for the disk. Scans always do, such as the search for expired keys.
+   */
   blockingLookups = 0;
   readonly #cached = new Set<string>();
   #stall: PromiseWithResolvers<void> | undefined;

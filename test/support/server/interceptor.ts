@@ -61,7 +61,10 @@ export class Interceptor implements RequestHandler {
     else this.#node.execute(request, sink, requestId, routing);
   }
 
-  /** Sends a request of the test itself, which is not intercepted. Rejects unless the response has the given kind. */
+  /**
+   * Sends a request of the test itself, which is not intercepted. Rejects unless the response has the given
+   * kind.
+   */
   async send<Kind extends ClientResponse["kind"]>(
     request: ClientRequest,
     kind: Kind,

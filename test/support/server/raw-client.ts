@@ -1,6 +1,8 @@
 /** A TCP client that sends any bytes, and keeps the received ones. */
 export class RawClient {
-  /** `received` is a view of this buffer, which has room for more: a test may receive hundreds of megabytes. */
+  /**
+   * `received` is a view of this buffer, which has room for more: a test may receive hundreds of megabytes.
+   */
   #buffer: Buffer = Buffer.alloc(0);
   received: Buffer = this.#buffer;
   /** The server sent FIN, or the connection broke. */

@@ -1,6 +1,7 @@
 /**
- * Commands and their exact replies in RESP2. `REDIS_CASES` are also checked against a real redis-server where one is installed;
- * `OWN_CASES` cover what only Flotilla has. Each list starts with an empty store, and its cases build on each other.
+ * Commands and their exact replies in RESP2. `REDIS_CASES` are also checked against a real redis-server where
+ * one is installed; `OWN_CASES` cover what only Flotilla has. Each list starts with an empty store, and its
+ * cases build on each other.
  */
 import { SCRIPT_CASES } from "./redis-script-cases.ts";
 import { STRING_CASES } from "./redis-string-cases.ts";

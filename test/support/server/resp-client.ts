@@ -3,7 +3,10 @@ import { RawClient } from "./raw-client.ts";
 
 export type Word = string | Uint8Array;
 
-/** A Redis client that returns replies undecoded, one character per byte and without the final CR LF: `+OK`, `$1\r\n7`. */
+/**
+ * A Redis client that returns replies undecoded, one character per byte and without the final CR LF: `+OK`,
+ * `$1\r\n7`.
+ */
 export class RespClient {
   readonly raw: RawClient;
 

@@ -9,8 +9,9 @@ import { scriptOf } from "../../../src/redis/lua/script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/redis/lua/script-limits.ts";
 
 /**
- * Returns a function that runs a script whose commands are all `call` (by default ECHO), and returns the reply as `RespClient` does. The clock moves by a
- * millisecond each time that it is read. By default there is no time limit.
+ * Returns a function that runs a script whose commands are all `call` (by default ECHO), and returns the
+ * reply as `RespClient` does. The clock moves by a millisecond each time that it is read. By default there is
+ * no time limit.
  */
 export function scriptHost(
   { scriptCpuMs = Number.POSITIVE_INFINITY, ...limits }: Partial<ScriptLimits & { scriptCpuMs: number }> = {},

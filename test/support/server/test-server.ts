@@ -4,7 +4,9 @@ import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "./mem
 
 type StartServer = (limits?: Partial<ServerLimits>, options?: MemoryNodeOptions) => Promise<MemoryNode>;
 
-/** Returns a function that starts a cluster of one node. The nodes that a test starts are stopped after it. */
+/**
+ * Returns a function that starts a cluster of one node. The nodes that a test starts are stopped after it.
+ */
 export function serverPerTest(): StartServer {
   const running: MemoryNode[] = [];
   afterEach(async () => {

@@ -1,7 +1,10 @@
 import type { Clock } from "../../../src/env/env.ts";
 import { systemClock } from "../../../src/env/system-clock.ts";
 
-/** The system's clock, except that synchronous work takes no time. So a busy machine does not make a leader end a batch early. */
+/**
+ * The system's clock, except that synchronous work takes no time. So a busy machine does not make a leader
+ * end a batch early.
+ */
 export function turnClock(): Clock {
   const clock = systemClock();
   let frozenMs: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * The engine as a sorted array that is copied on every write. It is the oracle of the engine's tests, and replaces
- * the engine in tests of other parts.
+ * The engine as a sorted array that is copied on every write. It is the oracle of the engine's tests, and
+ * replaces the engine in tests of other parts.
  */
 
 import { compareBytes } from "../../../src/lib/bytes.ts";

@@ -1,6 +1,7 @@
 /**
- * HTTP/1.1 on a connection of the node's own transport, so that limits, deadlines and certificates are those of the main port.
- * `Bun.serve` cannot limit its connections, and a process that runs out of file descriptors ends.
+ * HTTP/1.1 on a connection of the node's own transport, so that limits, deadlines and certificates are those
+ * of the main port. `Bun.serve` cannot limit its connections, and a process that runs out of file descriptors
+ * ends.
  */
 import type { Clock, Connection } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
@@ -179,7 +180,9 @@ export class HttpConnection implements ServerConnection {
     }
   }
 
-  /** Yields even if the client reads fast, so that a long scan or pipeline does not block other connections. */
+  /**
+   * Yields even if the client reads fast, so that a long scan or pipeline does not block other connections.
+   */
   #untilWritable(): Promise<void> {
     return new Promise((resolve) => {
       this.#allow(this.#limits.unreadReplyMsMax);
@@ -188,7 +191,10 @@ export class HttpConnection implements ServerConnection {
     });
   }
 
-  /** Discards the rest of a refused body, because many clients read the response only after they have sent everything. */
+  /**
+   * Discards the rest of a refused body, because many clients read the response only after they have sent
+   * everything.
+   */
   #linger(): void {
     this.#phase = "lingering";
     this.#input = EMPTY;

@@ -1,4 +1,7 @@
-/** The runtime's binding of llhttp, the HTTP parser of Node.js. Callbacks are assigned to the indexes `kOn...`. */
+/**
+ * The runtime's binding of llhttp, the HTTP parser of Node.js. Callbacks are assigned to the indexes
+ * `kOn...`.
+ */
 declare module "node:_http_common" {
   export const methods: readonly string[];
   export class HTTPParser {

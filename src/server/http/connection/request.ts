@@ -11,7 +11,9 @@ interface BodyReader {
   readonly reject: (error: unknown) => void;
 }
 
-/** A request whose head has arrived. The connection reads the rest of its body only when a route asks for it. */
+/**
+ * A request whose head has arrived. The connection reads the rest of its body only when a route asks for it.
+ */
 export class HttpRequest {
   readonly method: string;
   /** The path and the query, as sent. */
@@ -23,7 +25,10 @@ export class HttpRequest {
   onAwaitsBody: (() => void) | undefined;
   /** Called when the connection closes before the response is complete. */
   onAbort: (() => void) | undefined;
-  /** The client has closed its side of the connection, or the node stops. A route must not wait any longer then. */
+  /**
+   * The client has closed its side of the connection, or the node stops. A route must not wait any longer
+   * then.
+   */
   isEnding = false;
   /** The client has closed its side of the connection, or the connection is gone. */
   hasLeft = false;

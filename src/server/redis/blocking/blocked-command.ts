@@ -18,8 +18,9 @@ export interface BlockedCommandDependencies {
 }
 
 /**
- * A blocking command on the client's node, from its first attempt to its reply. Between attempts nothing is in flight, so a timeout needs no
- * message. The result of an attempt in flight is always awaited, because it may have taken an element.
+ * A blocking command on the client's node, from its first attempt to its reply. Between attempts nothing is
+ * in flight, so a timeout needs no message. The result of an attempt in flight is always awaited, because it
+ * may have taken an element.
  */
 export class BlockedCommand {
   readonly #deps: BlockedCommandDependencies;

@@ -1,6 +1,7 @@
 /**
- * Ids of Redis connections. They are below 2^53: the upper 21 bits are a hash of the node's name, and the lower 32 count connections.
- * The count starts at a random number, so that neither a restarted node nor a node with the same hash repeats an id in practice.
+ * Ids of Redis connections. They are below 2^53: the upper 21 bits are a hash of the node's name, and the
+ * lower 32 count connections. The count starts at a random number, so that neither a restarted node nor a
+ * node with the same hash repeats an id in practice.
  */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Random } from "../../../env/env.ts";
@@ -20,7 +21,10 @@ export class ClientIds {
     this.#start = random.below(IDS_PER_NODE / 4);
   }
 
-  /** Ids grow, as in Redis, for at least three billion connections. Then they wrap around, and skip those that are `open`. */
+  /**
+   * Ids grow, as in Redis, for at least three billion connections. Then they wrap around, and skip those that
+   * are `open`.
+   */
   next(open: { has(id: number): boolean }): number {
     const id = this.#base + 1 + ((this.#start + this.issued++) % (IDS_PER_NODE - 1));
     return open.has(id) ? this.next(open) : id;

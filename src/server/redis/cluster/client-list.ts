@@ -1,4 +1,7 @@
-/** CLIENT LIST and CLIENT KILL. They cover the clients of all nodes; each node applies the command's filter to its own. */
+/**
+ * CLIENT LIST and CLIENT KILL. They cover the clients of all nodes; each node applies the command's filter to
+ * its own.
+ */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";

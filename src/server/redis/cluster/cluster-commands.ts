@@ -1,4 +1,7 @@
-/** CLUSTER, for clients that route commands by themselves, and the commands about how a connection behaves in a cluster. */
+/**
+ * CLUSTER, for clients that route commands by themselves, and the commands about how a connection behaves in
+ * a cluster.
+ */
 
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
@@ -203,7 +206,9 @@ function withTopology(
   };
 }
 
-/** The same, for a reply that also needs this node's status: its replicas, and its connections to other nodes. */
+/**
+ * The same, for a reply that also needs this node's status: its replicas, and its connections to other nodes.
+ */
 function withStatus(
   write: (
     writer: RespWriter,
@@ -232,7 +237,10 @@ function withStatus(
   };
 }
 
-/** Writes `[first, last, leader, replica, ...]` for each range. Slots of a new cluster without a known replica are left out. */
+/**
+ * Writes `[first, last, leader, replica, ...]` for each range. Slots of a new cluster without a known replica
+ * are left out.
+ */
 function writeSlots(writer: RespWriter, context: CommandContext, topology: Topology): void {
   const ranges = slotRanges(viewFor(context, topology)).filter(({ leader }) => leader !== null);
   writer.arrayHeader(ranges.length);

@@ -1,11 +1,12 @@
 /**
- * Where the keys of Redis commands belong. In mode `forward` any node serves any command and forwards what another node
- * leads. In mode `moved` (`--redirect moved`) clients route by themselves, as with Redis Cluster: a command that another node
- * leads is answered `MOVED`, one whose keys lie in several slots `CROSSSLOT`. Correctness does not depend on these answers:
- * leaders change, and a command that was sent here by mistake is forwarded.
+ * Where the keys of Redis commands belong. In mode `forward` any node serves any command and forwards what
+ * another node leads. In mode `moved` (`--redirect moved`) clients route by themselves, as with Redis
+ * Cluster: a command that another node leads is answered `MOVED`, one whose keys lie in several slots
+ * `CROSSSLOT`. Correctness does not depend on these answers: leaders change, and a command that was sent here
+ * by mistake is forwarded.
  *
- * `ASK` does not exist here. Redis needs it while a slot moves and has two owners. Here a shard moves by changing the members
- * of its Raft group, which has at most one leader throughout.
+ * `ASK` does not exist here. Redis needs it while a slot moves and has two owners. Here a shard moves by
+ * changing the members of its Raft group, which has at most one leader throughout.
  */
 import { createHash } from "node:crypto";
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
@@ -21,7 +22,9 @@ import { GroupMap, ONE_GROUP } from "./group-map.ts";
 
 export type RedirectMode = "forward" | "moved";
 
-/** How old the cached topology may be. Asking for it costs more than routing a command, even with many shards. */
+/**
+ * How old the cached topology may be. Asking for it costs more than routing a command, even with many shards.
+ */
 const AGE_MS_MAX = 10;
 
 /** The topology that this node knows, cached so that a command can look at it without waiting. */
@@ -41,8 +44,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * `undefined` while the node starts, or has joined and does not know the shards yet. An empty list of slots would make
-   * cluster clients forget every node that they know.
+   * `undefined` while the node starts, or has joined and does not know the shards yet. An empty list of slots
+   * would make cluster clients forget every node that they know.
    */
   topology(): Topology | undefined {
     const nowMs = this.#clock.nowMs();
@@ -76,7 +79,10 @@ export class ClusterMap implements ReplySink {
     return address === undefined ? undefined : parseAddress(address);
   }
 
-  /** The id of `node` in Redis Cluster's form, 40 hexadecimal digits. Every node computes the same, and it never changes. */
+  /**
+   * The id of `node` in Redis Cluster's form, 40 hexadecimal digits. Every node computes the same, and it
+   * never changes.
+   */
   hexId(node: NodeId): string {
     let id = this.#hexIds.get(node);
     if (id === undefined) {
@@ -87,8 +93,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * The error `MOVED` or `CROSSSLOT` for a command that this node should not serve; `undefined` if it should. `readsStale`: the
-   * connection said READONLY, so this node may serve reads of a shard that it only follows.
+   * The error `MOVED` or `CROSSSLOT` for a command that this node should not serve; `undefined` if it should.
+   * `readsStale`: the connection said READONLY, so this node may serve reads of a shard that it only follows.
    */
   redirectOf(command: Command, args: Arguments, readsStale: boolean): string | undefined {
     // A script is forwarded, because the leader may not have it in its cache.
@@ -97,7 +103,8 @@ export class ClusterMap implements ReplySink {
     const slot = slotOf(keys[0]!);
     for (let i = 1; i < keys.length; i++) if (slotOf(keys[i]!) !== slot) return CROSS_SLOT;
     const place = this.#placeOf(slot);
-    // Without a leader there is no node to redirect to: the command waits for one, as a forwarded command does.
+    // Without a leader there is no node to redirect to: the command waits for one, as a forwarded command
+    // does.
     if (place === undefined || place.leader === null || place.leader === this.self) return undefined;
     if (readsStale && command.isRead && place.replicas.includes(this.self)) return undefined;
     const endpoint = this.endpointOf(place.leader);

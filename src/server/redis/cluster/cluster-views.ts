@@ -1,14 +1,17 @@
-/** The cluster in the terms of Redis Cluster: ranges of slots, lines of CLUSTER NODES, and the state of nodes. */
+/**
+ * The cluster in the terms of Redis Cluster: ranges of slots, lines of CLUSTER NODES, and the state of nodes.
+ */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import { SLOTS } from "../../../../protocol/limits.ts";
 import type { PeerStatus, ShardPlace, ShardStatus, Topology } from "../../../../protocol/messages.ts";
 import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
 
 /**
- * The cluster as CLUSTER describes it: each node has one role there, since cluster clients scan all masters, and read from all
- * replicas.
+ * The cluster as CLUSTER describes it: each node has one role there, since cluster clients scan all masters,
+ * and read from all replicas.
  *
- * - In mode `forward` every node serves everything. The asked node is the master of all slots, and the others are its replicas.
+ * - In mode `forward` every node serves everything. The asked node is the master of all slots, and the others
+ *   are its replicas.
  * - In mode `moved` the nodes that lead a shard are masters. Only nodes that lead none are replicas.
  */
 export function clientView(topology: Topology, redirect: RedirectMode, self: NodeId): Topology {
@@ -26,8 +29,8 @@ export function clientView(topology: Topology, redirect: RedirectMode, self: Nod
 }
 
 /**
- * For a shard without a leader, its first replica: some clients fail if a slot has no master, and Redis, too, keeps naming a master
- * that has failed. `null` only if no replica is known.
+ * For a shard without a leader, its first replica: some clients fail if a slot has no master, and Redis, too,
+ * keeps naming a master that has failed. `null` only if no replica is known.
  */
 function leaderOf({ leader, replicas }: ShardPlace): NodeId | null {
   return leader ?? replicas[0] ?? null;
@@ -81,8 +84,8 @@ export interface ClusterView {
 }
 
 /**
- * The line of `node` in CLUSTER NODES. A replica names the master that it shares most slots with. A master's epoch is the highest term
- * in which it leads a shard.
+ * The line of `node` in CLUSTER NODES. A replica names the master that it shares most slots with. A master's
+ * epoch is the highest term in which it leads a shard.
  */
 export function nodeLine({ cluster, topology, peers, wallMs }: ClusterView, node: NodeId): string {
   const endpoint = cluster.endpointOf(node);
@@ -129,9 +132,10 @@ function failFlag(peer: PeerStatus | undefined): string {
 }
 
 /**
- * The `health` of `node` in CLUSTER SHARDS: `fail` once the cluster has declared it dead, `loading` while it receives its copy of
- * the shard. `replica` is this node's replica of the shard, if it has one, and tells how far `node` is. `copies` are the nodes
- * that permanently keep a copy without a vote: they are loading until they have received something.
+ * The `health` of `node` in CLUSTER SHARDS: `fail` once the cluster has declared it dead, `loading` while it
+ * receives its copy of the shard. `replica` is this node's replica of the shard, if it has one, and tells how
+ * far `node` is. `copies` are the nodes that permanently keep a copy without a vote: they are loading until
+ * they have received something.
  */
 export function healthOf(
   { cluster, peers }: Pick<ClusterView, "cluster" | "peers">,

@@ -1,4 +1,7 @@
-/** CLUSTER, redirects and COMMAND. Where redis-server is installed, its replies in cluster mode are compared with ours. */
+/**
+ * CLUSTER, redirects and COMMAND. Where redis-server is installed, its replies in cluster mode are compared
+ * with ours.
+ */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -202,7 +205,8 @@ test.each(["forward", "moved"] as const)(
     const known = await handler.ownTopology();
     const loading = "-LOADING Redis is loading the dataset in memory\r\n";
     const commands = ["set a 1", "get a", "cluster slots", "cluster info", "dbsize", "nope"];
-    // A node that has joined has a topology without shards. An empty cluster would make clients forget all nodes.
+    // A node that has joined has a topology without shards. An empty cluster would make clients forget all
+    // nodes.
     handler.topology = { ...known, view: 0, shards: [] };
     const replies = await transcript(port, commands);
     expect(replies.slice(0, -1)).toEqual(commands.slice(0, -1).map(() => loading));
@@ -423,7 +427,10 @@ function withoutNotes(info: unknown[]) {
   );
 }
 
-/** Redis groups or names the arguments of these commands differently, or declares a score or a weight as an integer. */
+/**
+ * Redis groups or names the arguments of these commands differently, or declares a score or a weight as an
+ * integer.
+ */
 const DESCRIBED_DIFFERENTLY =
   /^(psubscribe|z(add|incrby|rangestore|(inter|union)(store)?)|geo(add|search.*|radius.*)|sort(_ro)?|x(add|trim|read(group)?))$/;
 
@@ -440,7 +447,9 @@ function optionsOf(docs: unknown): string[] {
 const NEWER_OPTIONS: readonly unknown[] =
   "NOVALUES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON".split(" ");
 
-/** The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options. */
+/**
+ * The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options.
+ */
 function argumentsOf(docs: { arguments?: readonly Record<string, unknown>[] }): unknown {
   const known = docs.arguments?.filter(({ token }) => !NEWER_OPTIONS.includes(token));
   return known?.map((argument) => ({

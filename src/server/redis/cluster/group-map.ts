@@ -5,7 +5,10 @@ import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 /** In place of a group: the keys may belong to several. */
 export const SEVERAL_GROUPS = -1;
 
-/** Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map errs only by joining keys that a split has separated. */
+/**
+ * Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map errs only by joining keys
+ * that a split has separated.
+ */
 export class GroupMap {
   readonly count: number;
   readonly #groupOfShard: Uint16Array;

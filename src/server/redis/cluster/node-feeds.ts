@@ -1,6 +1,6 @@
 /**
- * Passes what happens on all nodes to one that wants to know. It asks each other node, which gathers bytes and answers as soon as it has
- * some, so that the next question follows.
+ * Passes what happens on all nodes to one that wants to know. It asks each other node, which gathers bytes
+ * and answers as soon as it has some, so that the next question follows.
  */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
@@ -20,11 +20,15 @@ export interface FeedServer {
   readonly cluster: Pick<ClusterMap, "self" | "topology">;
 }
 
-/** A node that has nothing to say answers after this time, so that the asking node notices when it is lost. */
+/**
+ * A node that has nothing to say answers after this time, so that the asking node notices when it is lost.
+ */
 const WAIT_MS = 1_000;
 /** Without a question for this long, a node forgets the feed of another one. */
 const FORGET_MS = 5_000;
-/** Most bytes that wait for the next question of another node. What comes then is left out. */
+/**
+ * The maximum number of bytes that wait for the next question of another node. What comes then is left out.
+ */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Asks all other nodes. */
@@ -54,7 +58,10 @@ export class FeedReader {
     this.#options = writer.copy();
   }
 
-  /** Asks the nodes that it does not ask yet, now and every second. `ready` is called once all nodes that are up take part. */
+  /**
+   * Asks the nodes that it does not ask yet, now and every second. `ready` is called once all nodes that are
+   * up take part.
+   */
   start(ready: () => void): void {
     if (this.#isStopped) return;
     const { clock, cluster } = this.#server;

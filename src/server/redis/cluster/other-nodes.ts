@@ -13,8 +13,9 @@ import type { ServerContext } from "../context.ts";
 import type { Subscriptions, Topic } from "../pubsub/subscriptions.ts";
 
 /**
- * Sends a request to all other nodes that are up. `collect` gets each answer, borrowed during the call, and `done` is called after the
- * last one. Nodes that are lost meanwhile, or run a version whose clients can't subscribe, answer with an error.
+ * Sends a request to all other nodes that are up. `collect` gets each answer, borrowed during the call, and
+ * `done` is called after the last one. Nodes that are lost meanwhile, or run a version whose clients can't
+ * subscribe, answer with an error.
  */
 export function askOtherNodes(
   { cluster, handler }: Pick<ServerContext, "cluster" | "handler">,
@@ -44,7 +45,10 @@ export function askOtherNodes(
   arrived();
 }
 
-/** Sends a message to the subscribers on all nodes. `done` gets their number, or the error of a node that is overloaded. */
+/**
+ * Sends a message to the subscribers on all nodes. `done` gets their number, or the error of a node that is
+ * overloaded.
+ */
 export function publishToAll(
   server: Pick<ServerContext, "cluster" | "handler" | "subscriptions">,
   topic: Channels,
@@ -88,7 +92,9 @@ export function answerOtherNode(
   }
 }
 
-/** Calls `visit` for each name in another node's list, and its number of subscribers. The names are borrowed. */
+/**
+ * Calls `visit` for each name in another node's list, and its number of subscribers. The names are borrowed.
+ */
 export function readCounts(response: ClientResponse, visit: (name: Uint8Array, count: number) => void): void {
   if (response.kind !== "value" || response.value === undefined) return;
   const reader = new CborReader(response.value);

@@ -30,7 +30,10 @@ async function converse(client: RawClient, ...cases: readonly (readonly [string,
   }
 }
 
-/** Redis has no more to say about these than whether they are fast, and neither about commands that only have subcommands. */
+/**
+ * Redis has no more to say about these than whether they are fast, and neither about commands that only have
+ * subcommands.
+ */
 const WITHOUT_CATEGORY = /^(time|memory\|stats|acl\|(cat|genpass|whoami)|cluster\|[\w-]+|command)$/;
 
 test.each(NAMED_COMMANDS)(

@@ -125,7 +125,10 @@ export const CLIENT_COMMAND: CommandRow = {
   ],
 };
 
-/** The error for a client name with other than visible ASCII characters, which Redis refuses. `undefined` if `name` is valid. */
+/**
+ * The error for a client name with other than visible ASCII characters, which Redis refuses. `undefined` if
+ * `name` is valid.
+ */
 export function clientNameError(name: string): string | undefined {
   return isPlainText(name)
     ? undefined

@@ -105,7 +105,10 @@ export function unknownCommand(sent: Arguments): string {
 const POST = Buffer.from("post");
 const HOST = Buffer.from("host:");
 
-/** Whether a command is a line of HTTP. A malicious web page can make a browser send one, so nothing behind it may be run. */
+/**
+ * Whether a command is a line of HTTP. A malicious web page can make a browser send one, so nothing behind it
+ * may be run.
+ */
 export function isHttp(name: Uint8Array): boolean {
   return isSameWord(POST, name) || isSameWord(HOST, name);
 }

@@ -95,7 +95,10 @@ function listNames(reply: Reply, args: Arguments, table: readonly Command[], wor
 }
 
 const NOTHING = new Uint8Array(0);
-/** A reply that is written at once takes several times its size: its buffer doubles, and is copied to the socket's queue. */
+/**
+ * A reply that is written at once takes several times its size: its buffer doubles, and is copied to the
+ * socket's queue.
+ */
 const REPLY_COPIES = 4;
 
 function withSubcommands(table: readonly Command[]): readonly Command[] {

@@ -26,7 +26,10 @@ import { seededRandom } from "../../../lib/prng.ts";
 
 const start = serverPerTest();
 
-/** Sends the commands one by one, then all in one write to the emptied store, and expects exactly the given replies. */
+/**
+ * Sends the commands one by one, then all in one write to the emptied store, and expects exactly the given
+ * replies.
+ */
 async function expectReplies(server: MemoryNode, cases: readonly TextCase[]): Promise<void> {
   const client = await RawClient.connect(server.port);
   for (const [command, reply] of cases) {
@@ -407,7 +410,10 @@ test("a command on more keys than the limit of requests in flight sends them in 
   expect(await client.expect(reply)).toBe(reply);
 });
 
-/** The cursor and the keys in a reply to SCAN; `undefined` until it is complete. The keys must not contain line breaks. */
+/**
+ * The cursor and the keys in a reply to SCAN; `undefined` until it is complete. The keys must not contain
+ * line breaks.
+ */
 function wholeScanReply(text: string): { cursor: string; keys: string[] } | undefined {
   const lines = text.split("\r\n");
   const count = Number(lines[3]?.slice(1));

@@ -16,10 +16,16 @@ import { COMMANDS, findCommand } from "./command-table.ts";
 import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
-/** An answer such as PUBSUB CHANNELS can be expensive, so it is charged enough to make the script's meter read the clock. */
+/**
+ * An answer such as PUBSUB CHANNELS can be expensive, so it is charged enough to make the script's meter read
+ * the clock.
+ */
 const ANSWER_BYTES = 256 * 1024;
 
-/** The runner for the shards of a node. It shares cursors, monitors and statistics with the node's connections. */
+/**
+ * The runner for the shards of a node. It shares cursors, monitors and statistics with the node's
+ * connections.
+ */
 export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): CommandRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
   const commands = new Map(COMMANDS.map((command) => [command, withAnswers(command, server)]));
@@ -61,7 +67,10 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
   });
 }
 
-/** Lets scripts call the commands that have an `answer`. MULTI does not send them to the leader; see `mixed-block.ts`. */
+/**
+ * Lets scripts call the commands that have an `answer`. MULTI does not send them to the leader; see
+ * `mixed-block.ts`.
+ */
 function withAnswers(command: Command, server: ServerContext): Command {
   const { answer } = command.row;
   if (answer !== undefined) {

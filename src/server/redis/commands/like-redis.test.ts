@@ -1,6 +1,6 @@
 /**
- * Random commands, sent in pipelines to a real redis-server and to ours: the replies must be the same, byte for byte. `SEED` repeats a
- * run, `RUNS` sets the number of pipelines.
+ * Random commands, sent in pipelines to a real redis-server and to ours: the replies must be the same, byte
+ * for byte. `SEED` repeats a run, `RUNS` sets the number of pipelines.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { testSeed } from "../../../../test/support/seed.ts";

@@ -1,4 +1,7 @@
-/** Every write command and option of a current Redis or Valkey is either in the command table, or left out for a stated reason. */
+/**
+ * Every write command and option of a current Redis or Valkey is either in the command table, or left out for
+ * a stated reason.
+ */
 import { expect, test } from "bun:test";
 import { peerNamed, startPeer } from "../../../../test/support/server/redis-peers.ts";
 import { parseSyntax } from "../../../redis/syntax.ts";

@@ -77,7 +77,8 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
 ];
 
 /**
- * The arguments that the leader gets for a command, or the error reply. Adds the script or library that they name by hash to `named`.
+ * The arguments that the leader gets for a command, or the error reply. Adds the script or library that they
+ * name by hash to `named`.
  */
 export function prepareCall(
   { scripts, functions }: Pick<ServerContext, "scripts" | "functions">,
@@ -96,7 +97,10 @@ export function prepareCall(
   return isFunction ? [...args, utf8(script?.sha ?? "")] : args;
 }
 
-/** Caches the script of EVAL or SCRIPT LOAD, or finds that of EVALSHA. A string is the error reply; `undefined`: another command. */
+/**
+ * Caches the script of EVAL or SCRIPT LOAD, or finds that of EVALSHA. A string is the error reply;
+ * `undefined`: another command.
+ */
 function resolveScript(scripts: ScriptCache, command: Command, args: Arguments): Script | string | undefined {
   if (!command.isScript) return command.name === "script|load" ? scripts.add(args[2]!) : undefined;
   const isHash = command.name.startsWith("evalsha");

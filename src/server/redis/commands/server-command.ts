@@ -1,4 +1,7 @@
-/** Commands as a connection sees them. `../connection/plan.ts` chooses the function of a row that serves a call of the command. */
+/**
+ * Commands as a connection sees them. `../connection/plan.ts` chooses the function of a row that serves a
+ * call of the command.
+ */
 
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
@@ -15,22 +18,33 @@ import type { Reply } from "../../../redis/reply.ts";
 import type { WriteReply } from "../../../redis/translation.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 
-/** Replies under `position` exactly once, now or later, or throws `CommandError`. The command has passed the checks of `admission.ts`. */
+/**
+ * Replies under `position` exactly once, now or later, or throws `CommandError`. The command has passed the
+ * checks of `admission.ts`.
+ */
 export type RunCommand = (context: CommandContext, args: Arguments, position: number) => void | Promise<void>;
 
-/** Writes a reply from what the node knows now, and changes nothing. It may throw `CommandError` before it writes. */
+/**
+ * Writes a reply from what the node knows now, and changes nothing. It may throw `CommandError` before it
+ * writes.
+ */
 export type Answer = (server: ServerContext, args: Arguments, reply: Reply) => void;
 
 export interface CommandRow extends BaseRow {
-  /** Serves the connection outside of MULTI. For a row with subcommands, it handles the command without arguments. */
+  /**
+   * Serves the connection outside of MULTI. For a row with subcommands, it handles the command without
+   * arguments.
+   */
   readonly run?: RunCommand;
-  /** Serves scripts, on the node that executes them. It also serves the connection if the row has no `run`. */
+  /**
+   * Serves scripts, on the node that executes them. It also serves the connection if the row has no `run`.
+   */
   readonly answer?: Answer;
   /** For a command that needs `run` only with certain arguments, and is a step otherwise. */
   readonly isLocal?: (args: Arguments) => boolean;
   /**
-   * For a command whose step is not its arguments. Returns the step, or the reply if there is nothing to send, or throws `CommandError`.
-   * Adds the scripts that the step names by hash to `scripts`.
+   * For a command whose step is not its arguments. Returns the step, or the reply if there is nothing to
+   * send, or throws `CommandError`. Adds the scripts that the step names by hash to `scripts`.
    */
   readonly prepare?: (context: CommandContext, scripts: Script[]) => Step | WriteReply;
   readonly subcommands?: readonly CommandRow[];
@@ -43,8 +57,8 @@ export interface Command extends BaseCommand {
 }
 
 /**
- * `group` and `categories` apply to the rows and subcommands that state none. As in Redis, a command that only contains subcommands has
- * no category.
+ * `group` and `categories` apply to the rows and subcommands that state none. As in Redis, a command that
+ * only contains subcommands has no category.
  */
 export function defineCommands(
   group: string,

@@ -1,4 +1,7 @@
-/** Compares replies with a real redis-server, and runs Redis' own tools against ours. A missing tool is logged. */
+/**
+ * Compares replies with a real redis-server, and runs Redis' own tools against ours. A missing tool is
+ * logged.
+ */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

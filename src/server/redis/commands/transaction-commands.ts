@@ -1,4 +1,7 @@
-/** MULTI and WATCH. The commands of a transaction run together on the leader of their group, or on the coordinator. */
+/**
+ * MULTI and WATCH. The commands of a transaction run together on the leader of their group, or on the
+ * coordinator.
+ */
 
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";

@@ -16,7 +16,10 @@ import type { ReplyQueue } from "./reply-queue.ts";
 /** What a RESP2 client with subscriptions may send: it would take any other reply for a message. */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 
-/** Decides whether a connection's command may run. Replies to commands that are rejected, redirected, or queued by MULTI. */
+/**
+ * Decides whether a connection's command may run. Replies to commands that are rejected, redirected, or
+ * queued by MULTI.
+ */
 export class Admission {
   readonly #client: Client;
   readonly #replies: ReplyQueue;
@@ -58,7 +61,9 @@ export class Admission {
     this.#replies.error(this.#replies.add(), error);
   }
 
-  /** The reason to close the connection if its user has lost the permission for a subscription, as in Redis. */
+  /**
+   * The reason to close the connection if its user has lost the permission for a subscription, as in Redis.
+   */
   authorizeSubscriptions(): string | undefined {
     const client = this.#client;
     const { access, subscriptions } = client.server;

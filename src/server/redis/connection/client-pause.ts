@@ -34,7 +34,10 @@ export class ClientPause {
     this.#ended();
   }
 
-  /** Whether a command has to wait; CLIENT never has to, so that a pause can be ended. `isWrite`: it writes, without a flag that says so. */
+  /**
+   * Whether a command has to wait; CLIENT never has to, so that a pause can be ended. `isWrite`: it writes,
+   * without a flag that says so.
+   */
   holds({ name, row }: PausedCommand, isWrite: boolean): boolean {
     if (!this.isActive || name.startsWith("client|")) return false;
     return !this.#onlyWrites || isWrite || row.flags.includes("write") || MAY_WRITE.test(name);

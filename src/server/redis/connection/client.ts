@@ -18,7 +18,10 @@ export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies
   readonly guard: CommandGuard;
   /** Whether reads of this node have missed the page cache lately. */
   readonly isDiskCold: () => boolean;
-  /** When a read of any connection last overtook an earlier one. That is how a follower learns that its leader reads from the disk. */
+  /**
+   * When a read of any connection last overtook an earlier one. That is how a follower learns that its leader
+   * reads from the disk.
+   */
   overtakenAtMs: number;
   moved: number;
 }

@@ -13,8 +13,8 @@ interface Execution {
 }
 
 /**
- * Reports an exception to the command that caused it. Commands continue in callbacks, which shards and the event loop call. So commands get a
- * handler and a clock that remember which command a callback belongs to.
+ * Reports an exception to the command that caused it. Commands continue in callbacks, which shards and the
+ * event loop call. So commands get a handler and a clock that remember which command a callback belongs to.
  */
 export class CommandGuard {
   readonly handler: RequestHandler;
@@ -45,7 +45,8 @@ export class CommandGuard {
           else execution.hasResult = true;
           callback(id, response);
         };
-        // Withdrawing the rest of a write would leave it applied in part. A read may also serve other clients.
+        // Withdrawing the rest of a write would leave it applied in part. A read may also serve other
+        // clients.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
           !execution.hasResult &&

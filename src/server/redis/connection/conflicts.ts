@@ -13,8 +13,9 @@ export interface ConflictDependencies {
 }
 
 /**
- * Tracks the keys of a connection's pending commands on one route, and finds those that a separate request must not overtake. `Access`
- * has the rules. A search takes constant time per key, because it compares only hashes. A collision makes a command wait, which is harmless.
+ * Tracks the keys of a connection's pending commands on one route, and finds those that a separate request
+ * must not overtake. `Access` has the rules. A search takes constant time per key, because it compares only
+ * hashes. A collision makes a command wait, which is harmless.
  */
 export class ConflictTracker {
   readonly #route: PendingCommand["route"];
@@ -22,7 +23,10 @@ export class ConflictTracker {
   /** By the hash of a key: how often it is read, and how often it is written. */
   readonly #readsOf = new Map<number, number>();
   readonly #writesOf = new Map<number, number>();
-  /** The commands whose keys are not counted yet. A pipeline of only reads or only writes never searches, and so hashes no key. */
+  /**
+   * The commands whose keys are not counted yet. A pipeline of only reads or only writes never searches, and
+   * so hashes no key.
+   */
   readonly #unindexed = new Set<PendingCommand>();
   /** The number of commands that read, that write, and that use keys without naming them. */
   #readers = 0;
@@ -50,7 +54,10 @@ export class ConflictTracker {
     if (namesKeys(pending) && !this.#unindexed.delete(pending)) this.#index(pending, -1);
   }
 
-  /** Whether `next` reads what a tracked command writes, or the reverse. `Scheduler` orders two writes, and `ReadOrder` two reads. */
+  /**
+   * Whether `next` reads what a tracked command writes, or the reverse. `Scheduler` orders two writes, and
+   * `ReadOrder` two reads.
+   */
   conflictsWith(next: PendingCommand): boolean {
     const use = useOf(next);
     const followsWrites = this.#writers > 0 && (use & READS) !== 0;

@@ -1,6 +1,7 @@
 /**
- * Protects the commands that set a connection's state from temporary failures. Redis has none for them, so clients pipeline further
- * commands or ignore the error. Those commands would then run in the wrong database, as another user, or unguarded.
+ * Protects the commands that set a connection's state from temporary failures. Redis has none for them, so
+ * clients pipeline further commands or ignore the error. Those commands would then run in the wrong database,
+ * as another user, or unguarded.
  */
 import { INTERNAL_MESSAGE } from "../../../../protocol/resp/single-command.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -12,10 +13,15 @@ import type { PendingCommand } from "./pending-command.ts";
 const SETS_STATE =
   /^(select|auth|hello|multi|watch|read(only|write)|monitor|[ps]?subscribe|client\|(setname|setinfo|reply|tracking|caching))$/;
 
-/** The errors after which another attempt may succeed: those with a temporary code, and `CpuLimitExceeded`. */
+/**
+ * The errors after which another attempt may succeed: those with a temporary code, and `CpuLimitExceeded`.
+ */
 const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|ERR the command ran for more than) /;
 
-/** Whether the command sets the connection's state, and needs something that the starting node does not know yet. */
+/**
+ * Whether the command sets the connection's state, and needs something that the starting node does not know
+ * yet.
+ */
 export function awaitsStart(
   { access, isLoading }: ServerContext,
   container: Command,
@@ -33,7 +39,10 @@ function logsIn(name: string, args: Arguments): boolean {
   return name === "auth" || (name === "hello" && args.some((argument) => optionName(argument) === "AUTH"));
 }
 
-/** To be called when a command has failed. Keeps later commands from running without the state that it should have set. */
+/**
+ * To be called when a command has failed. Keeps later commands from running without the state that it should
+ * have set.
+ */
 export function guardState(
   context: CommandContext,
   { command, args }: Pick<PendingCommand, "command" | "args">,

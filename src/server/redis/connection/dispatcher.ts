@@ -41,7 +41,10 @@ const NO_STEP: Arguments = [];
 const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
-/** Carries out the plans of a connection's commands: sends their requests, and turns the responses into replies. */
+/**
+ * Carries out the plans of a connection's commands: sends their requests, and turns the responses into
+ * replies.
+ */
 export class Dispatcher implements ReplySink {
   readonly #client: Client;
   readonly #replies: ReplyQueue;
@@ -50,7 +53,10 @@ export class Dispatcher implements ReplySink {
     this.#client.server.guard.later(() => this.send(request, position)),
   );
   #isFlushScheduled = false;
-  /** Set once a command was withdrawn because its client has left. The later commands must not run either, since they may depend on it. */
+  /**
+   * Set once a command was withdrawn because its client has left. The later commands must not run either,
+   * since they may depend on it.
+   */
   #hasWithdrawn = false;
 
   constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler) {
@@ -106,8 +112,8 @@ export class Dispatcher implements ReplySink {
   };
 
   /**
-   * See `ReplySink.withdraws`. A blocking command is withdrawn even if it was not delayed, because the element that it pops would be lost
-   * without a client to receive it.
+   * See `ReplySink.withdraws`. A blocking command is withdrawn even if it was not delayed, because the
+   * element that it pops would be lost without a client to receive it.
    */
   withdraws(position: number, isDelayed: boolean): boolean {
     if (!this.#client.connection.hasLeft) return false;
@@ -131,7 +137,8 @@ export class Dispatcher implements ReplySink {
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
     if (!this.#scheduler.hasPipeline || this.#isFlushScheduled) return;
-    // The replica may still be in the middle of replying, and must not be reentered. So send the next pipeline later.
+    // The replica may still be in the middle of replying, and must not be reentered. So send the next
+    // pipeline later.
     this.#isFlushScheduled = true;
     guard.later(this.flush);
   }
@@ -176,7 +183,10 @@ export class Dispatcher implements ReplySink {
     }
   }
 
-  /** Replies with an error for an exception. `pipeline`: the commands that share the request of the one at `position`. */
+  /**
+   * Replies with an error for an exception. `pipeline`: the commands that share the request of the one at
+   * `position`.
+   */
   fail(
     position: number,
     error: unknown,
@@ -264,21 +274,25 @@ export class Dispatcher implements ReplySink {
     if (error === "TOO_LARGE") return this.#resendRefused(pending, pipeline);
     if (error !== "CROSS_SHARD") return false;
     if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
-      // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a read of the leader.
+      // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a
+      // read of the leader.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
-      // A split that this node does not know of may have separated the keys. Neither the coordinator nor the parts, which use one shard
-      // each, depend on that knowledge.
+      // A split that this node does not know of may have separated the keys. Neither the coordinator nor the
+      // parts, which use one shard each, depend on that knowledge.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
     return true;
   }
 
-  /** Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of its pipeline. */
+  /**
+   * Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of
+   * its pipeline.
+   */
   #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
     if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
     if (first.isGuest) {
@@ -337,7 +351,8 @@ export class Dispatcher implements ReplySink {
       else this.#wait(first, blocked, replies[0]!);
       return;
     }
-    // The leader has executed nothing, for example because it lacks the text of a script. Send the pipeline again, with the texts.
+    // The leader has executed nothing, for example because it lacks the text of a script. Send the pipeline
+    // again, with the texts.
     if (replies.length === 0) {
       if (first.blocking !== undefined && connection.hasLeft) connection.finish();
       else server.guard.later(() => this.#sendCall(pipeline, true));
@@ -387,8 +402,9 @@ export class Dispatcher implements ReplySink {
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
-      // A blocked read is woken while a replica applies an entry, so it must be repeated later. A blocked write on the leader's own node is
-      // woken while the leader builds an entry. It is repeated at once, and so joins that entry.
+      // A blocked read is woken while a replica applies an entry, so it must be repeated later. A blocked
+      // write on the leader's own node is woken while the leader builds an entry. It is repeated at once, and
+      // so joins that entry.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();
@@ -423,8 +439,9 @@ export class Dispatcher implements ReplySink {
   }
 
   #failPipeline(pipeline: readonly PendingCommand[], response: ClientResponse): void {
-    // If the pipeline certainly had no effect, its reads are sent again: a node that rejects writes may still serve them. After an unknown
-    // outcome they fail too, because a repeated read could see a write that followed it in the pipeline.
+    // If the pipeline certainly had no effect, its reads are sent again: a node that rejects writes may still
+    // serve them. After an unknown outcome they fail too, because a repeated read could see a write that
+    // followed it in the pipeline.
     const retriesReads =
       pipeline.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     const reads = retriesReads ? pipeline.filter(({ writes }) => !writes) : [];

@@ -1,9 +1,10 @@
 /**
  * MGET, EXISTS and TOUCH across groups, without locks and without the coordinator.
  *
- * The client's node reads the keys of each group, and after all responses asks the leaders whether they have changed. If none has, all keys
- * had their values at the moment between the two rounds. The second round waits for locks, so it cannot miss a transaction that was committed
- * before that moment, and that some group has yet to apply. The first round need not be current, so it uses this node's replicas.
+ * The client's node reads the keys of each group, and after all responses asks the leaders whether they have
+ * changed. If none has, all keys had their values at the moment between the two rounds. The second round
+ * waits for locks, so it cannot miss a transaction that was committed before that moment, and that some group
+ * has yet to apply. The first round need not be current, so it uses this node's replicas.
  */
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
@@ -32,7 +33,10 @@ export class DoubleRead {
   #reads: readonly VersionedRead[] = [];
   #reservedBytes = 0;
 
-  /** Replies to the command, or calls `fallBack` if the keys keep changing, a group has split or the values are too large. */
+  /**
+   * Replies to the command, or calls `fallBack` if the keys keep changing, a group has split or the values
+   * are too large.
+   */
   constructor(context: CommandContext, pending: PendingCommand, fallBack: () => void) {
     this.#context = context;
     this.#pending = pending;

@@ -24,8 +24,8 @@ export function keysByGroup(groups: GroupMap, keys: readonly Uint8Array[]): Grou
 }
 
 /**
- * Sends a read-only step to the group of each part. `parse` gets each borrowed response. `done` gets the results in a later turn, and so
- * may send further requests.
+ * Sends a read-only step to the group of each part. `parse` gets each borrowed response. `done` gets the
+ * results in a later turn, and so may send further requests.
  */
 export function queryGroups<Result>(
   context: Pick<CommandContext, "execute" | "server">,

@@ -16,7 +16,10 @@ test("the unexecuted rest of a batch precedes the commands that arrived meanwhil
   expect(queue.take().map(({ position }) => position)).toEqual([1, 2]);
 });
 
-/** The positions of the first batch after a split. A word is the new group of a write, and `s` marks a script with its first key there. */
+/**
+ * The positions of the first batch after a split. A word is the new group of a write, and `s` marks a script
+ * with its first key there.
+ */
 function batchAfterSplit(commands: string): number[] {
   const [first, ...rest] = commands.split(" ").map((word, position) => {
     const homeKey = word.endsWith("s") ? new Uint8Array(1) : undefined;

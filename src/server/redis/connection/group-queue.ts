@@ -7,12 +7,15 @@ import { PIPELINE_BYTES_MAX } from "./plan.ts";
 import { isBefore } from "./reply-position.ts";
 
 const PIPELINE_STEPS_MAX = 1024;
-/** After the leader has ended a pipeline early, the next one has at most this many times the executed steps. */
+/**
+ * After the leader has ended a pipeline early, the next one has at most this many times the executed steps.
+ */
 const PIPELINE_GROWTH = 8;
 
 /**
- * One connection's writes to one Raft group or to the coordinator, and the reads that depend on them. Only one pipeline is in flight. So neither a failover nor
- * a leader that ends a pipeline early can reorder the commands, and those that arrive meanwhile form the next pipeline.
+ * One connection's writes to one Raft group or to the coordinator, and the reads that depend on them. Only
+ * one pipeline is in flight. So neither a failover nor a leader that ends a pipeline early can reorder the
+ * commands, and those that arrive meanwhile form the next pipeline.
  */
 export class GroupQueue {
   #waiting: PendingCommand[];
@@ -35,7 +38,10 @@ export class GroupQueue {
     this.#waiting.push(pending);
   }
 
-  /** Takes the next pipeline: a write and what follows it, or else the reads before the first write, which need not enter the log. */
+  /**
+   * Takes the next pipeline: a write and what follows it, or else the reads before the first write, which
+   * need not enter the log.
+   */
   take(): readonly PendingCommand[] {
     const waiting = this.#waiting;
     this.#inFlight = waiting.length === 1 ? 1 : this.#pipelineLength(waiting);
@@ -45,8 +51,8 @@ export class GroupQueue {
   }
 
   /**
-   * Like `take`, but skips the commands of other groups, at each of which the leader would end the pipeline. A script or transaction may use
-   * any key of the former group, so it keeps its place.
+   * Like `take`, but skips the commands of other groups, at each of which the leader would end the pipeline.
+   * A script or transaction may use any key of the former group, so it keeps its place.
    */
   takeAfterSplit(groups: GroupMap): readonly PendingCommand[] {
     const first = this.#waiting[0]!;
@@ -74,7 +80,10 @@ export class GroupQueue {
     if (this.#stepsMax < PIPELINE_STEPS_MAX) this.#stepsMax++;
   }
 
-  /** Puts back the commands of the pipeline in flight that the leader has not executed. Call it before the others reply. */
+  /**
+   * Puts back the commands of the pipeline in flight that the leader has not executed. Call it before the
+   * others reply.
+   */
   putBack(rest: readonly PendingCommand[]): void {
     this.#inFlight -= rest.length;
     this.#stepsMax = Math.min(PIPELINE_STEPS_MAX, PIPELINE_GROWTH * this.#inFlight);

@@ -15,7 +15,10 @@ export interface LongReply {
   write(writer: RespWriter): boolean;
 }
 
-/** The reply to a command on many keys. A long one is written in slices, between which other clients are served. */
+/**
+ * The reply to a command on many keys. A long one is written in slices, between which other clients are
+ * served.
+ */
 export class ListReply implements LongReply {
   readonly #items: ListItems;
   readonly reservedBytes: number;

@@ -1,6 +1,7 @@
 /**
- * Commands in a MULTI block that concern the client's node or connection, such as CONFIG GET and CLIENT SETNAME. The leader executes the
- * block without them. If it succeeds, the client's node runs them in order, and inserts their replies.
+ * Commands in a MULTI block that concern the client's node or connection, such as CONFIG GET and CLIENT
+ * SETNAME. The leader executes the block without them. If it succeeds, the client's node runs them in order,
+ * and inserts their replies.
  */
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
@@ -8,7 +9,10 @@ import type { Client } from "./client.ts";
 import { isLocalInMulti, type QueuedCommand } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 
-/** Builds the reply to the EXEC of a block with local commands. No other command of the connection is pending meanwhile. */
+/**
+ * Builds the reply to the EXEC of a block with local commands. No other command of the connection is pending
+ * meanwhile.
+ */
 export class MixedBlock {
   readonly #client: Client;
   readonly #replies: ReplyQueue;

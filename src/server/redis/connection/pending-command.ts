@@ -41,9 +41,15 @@ export class PendingCommand {
   mayLeaveGroup = false;
   /** The Raft group of the keys, once it was needed. */
   group: number | undefined = undefined;
-  /** `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator. `undefined`: the command takes no part in conflicts. */
+  /**
+   * `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator.
+   * `undefined`: the command takes no part in conflicts.
+   */
   route: "direct" | "queued" | "coordinated" | undefined = undefined;
-  /** Set while the command goes to the coordinator only to keep its order. If it exceeds a limit there, its own group executes it. */
+  /**
+   * Set while the command goes to the coordinator only to keep its order. If it exceeds a limit there, its
+   * own group executes it.
+   */
   isGuest = false;
   /** The hashes of all keys, once a `ConflictTracker` needed them. */
   hashes: readonly number[] | undefined = undefined;
@@ -89,7 +95,10 @@ export class PendingCommand {
     return this.command.isBlocking && (this.command.row.mayBlock?.(this.args) ?? true);
   }
 
-  /** Whether this is a read of several keys, such as MGET, which can be sent again in parts if it fails as a step. */
+  /**
+   * Whether this is a read of several keys, such as MGET, which can be sent again in parts if it fails as a
+   * step.
+   */
   get isDivisibleRead(): boolean {
     return this.isReadOnly && this.keys !== undefined && this.command.translate !== undefined;
   }

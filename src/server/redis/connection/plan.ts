@@ -3,12 +3,14 @@
  *
  *     parse -> admit -> plan -> order -> send -> (router, leader, log) -> reply
  *
- * `RespReader` parses the command, and `Admission` in this folder checks its arguments and permissions. `plan`, in this file, decides where it runs.
- * `Scheduler` holds it back while it could overtake an earlier command on the same keys, and collects the writes to each Raft group in
- * pipelines. `Dispatcher` sends it to the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of
- * the commands.
+ * `RespReader` parses the command, and `Admission` in this folder checks its arguments and permissions.
+ * `plan`, in this file, decides where it runs. `Scheduler` holds it back while it could overtake an earlier
+ * command on the same keys, and collects the writes to each Raft group in pipelines. `Dispatcher` sends it to
+ * the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of the
+ * commands.
  *
- * For example, a client sends this pipeline to a cluster with two groups, where `a` is in one group and `b` in the other:
+ * For example, a client sends this pipeline to a cluster with two groups, where `a` is in one group and `b`
+ * in the other:
  *
  *     HSET a f 1    step     starts a pipeline for the group of `a`
  *     PING          local    answered at once; the reply waits for that of HSET
@@ -16,8 +18,8 @@
  *     GET b         native   depends on nothing, so it is sent at once, as a `get`
  *     DEL a b       coordinated    waits for the commands on its keys, and then goes to the coordinator
  *
- * The leader executes the steps of a call in `src/redis/runner`, and logs their effects. A connection keeps the order of its commands on each
- * key, but not across groups, and a command in parts is not atomic.
+ * The leader executes the steps of a call in `src/redis/runner`, and logs their effects. A connection keeps
+ * the order of its commands on each key, but not across groups, and a command in parts is not atomic.
  *
  * `quick-get.ts` is the only shortcut: a single node answers a GET before any of this.
  */
@@ -31,14 +33,16 @@ import type { CommandContext } from "../context.ts";
 /**
  * - `local`: the client's node runs the command's `run` function.
  * - `step`: the leader of one Raft group executes the command atomically, as a step of a `call` or `query`.
- * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it (`src/coordinator`).
+ * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it
+ *   (`src/coordinator`).
  * - `doubleRead`: a read of strings in several groups, which needs no coordinator (`double-read.ts`).
  * - `native`: a step while it is in a pipeline. On its own, the command is sent like `parts`.
- * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or leaderless keyspace serves.
+ * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or
+ *   leaderless keyspace serves.
  */
 export type Plan = "local" | "step" | "coordinated" | "doubleRead" | "native" | "parts";
 
-/** The most bytes of a pipeline. A larger command is sent alone. */
+/** The maximum number of bytes of a pipeline. A larger command is sent alone. */
 export const PIPELINE_BYTES_MAX = 1024 * 1024;
 
 interface Admitted {
@@ -55,11 +59,15 @@ type Connection = Pick<
   "database" | "server" | "tracker" | "redirects" | "readsStale" | "transaction" | "watched"
 >;
 
-/** Decides where a command runs. It has no side effects. `groups`: the Raft groups of the connection's database. */
+/**
+ * Decides where a command runs. It has no side effects. `groups`: the Raft groups of the connection's
+ * database.
+ */
 export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
-  // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster can't execute.
+  // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster
+  // can't execute.
   if (command.translate === undefined)
     return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
@@ -76,15 +84,20 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
   if (command.row.touchesKeys) return "step";
-  // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the result of a call names that
-  // record. A large write stays native anyway, because a call limits the size of a write and its reply together.
+  // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the
+  // result of a call names that record. A large write stays native anyway, because a call limits the size of
+  // a write and its reply together.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
-  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for the scripts of other groups.
+  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for
+  // the scripts of other groups.
   return "native";
 }
 
-/** Whether a call may have several steps: the database is replicated by Raft, and the cluster is at feature level 3. */
+/**
+ * Whether a call may have several steps: the database is replicated by Raft, and the cluster is at feature
+ * level 3.
+ */
 export function sendsPipelines({ database, server }: Pick<Connection, "database" | "server">): boolean {
   return database?.mode !== "quorum" && server.features.isActive("effects");
 }
@@ -95,8 +108,8 @@ export function hasCoordinator(connection: Pick<Connection, "database" | "server
 }
 
 /**
- * Whether a step may use keys of several groups. A script or a MULTI block that names no keys may use any key, so the connection must order
- * it with the commands of all groups.
+ * Whether a step may use keys of several groups. A script or a MULTI block that names no keys may use any
+ * key, so the connection must order it with the commands of all groups.
  */
 function spansGroups(
   { command, keys, homeKey }: Admitted,
@@ -112,8 +125,9 @@ function spansGroups(
 }
 
 /**
- * The plan of a command such as MGET or MSET whose keys span groups. It stays atomic where possible. It is divided into parts for a cluster
- * client, which expects that, and for a stale read, which is not atomic anyway.
+ * The plan of a command such as MGET or MSET whose keys span groups. It stays atomic where possible. It is
+ * divided into parts for a cluster client, which expects that, and for a stale read, which is not atomic
+ * anyway.
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";
@@ -122,7 +136,10 @@ function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   return connection.server.keyEvents.wantsMisses ? "coordinated" : "doubleRead";
 }
 
-/** At feature level 2, a read of several keys in one group is the only translatable command that becomes a step. */
+/**
+ * At feature level 2, a read of several keys in one group is the only translatable command that becomes a
+ * step.
+ */
 function planWithoutPipelines(pending: Admitted, { database, server }: Connection, groups: GroupMap): Plan {
   const { command, keys = [] } = pending;
   if (database?.mode === "quorum" || !server.features.isActive("calls") || command.isWrite) return "parts";
@@ -131,7 +148,10 @@ function planWithoutPipelines(pending: Admitted, { database, server }: Connectio
     : "parts";
 }
 
-/** Whether the command is within the limits of one step. A larger one is divided, so that other clients are served meanwhile. */
+/**
+ * Whether the command is within the limits of one step. A larger one is divided, so that other clients are
+ * served meanwhile.
+ */
 function fitsIntoStep({ args, keys = [] }: Admitted): boolean {
   return keys.length <= BATCH_KEYS_MAX && sizeOfStep(args) <= CALL_BYTES_MAX;
 }

@@ -36,7 +36,10 @@ export class QueuedCommands {
 /** These change how later commands of the block run, although they are no barriers. */
 const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
 
-/** Whether the command can run after the rest of its block. A barrier uses the data, or changes how the connection works. */
+/**
+ * Whether the command can run after the rest of its block. A barrier uses the data, or changes how the
+ * connection works.
+ */
 export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
   // Only a script executes WAITAOF on its transaction.
   if (name === "waitaof") return true;

@@ -1,6 +1,7 @@
 /**
- * The short way of a GET. A single node has most values at hand, and then a GET needs nothing of what other commands do: arguments, a position
- * for a later reply, a place behind writes of its key. In a pipeline that saves a fifth of its processor time in the node.
+ * The short way of a GET. A single node has most values at hand, and then a GET needs nothing of what other
+ * commands do: arguments, a position for a later reply, a place behind writes of its key. In a pipeline that
+ * saves a fifth of its processor time in the node.
  */
 import type { Get } from "../../../../protocol/messages.ts";
 import type { RespReader, RespWriter } from "../../../../protocol/resp/resp.ts";

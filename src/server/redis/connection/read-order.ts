@@ -13,16 +13,20 @@ export interface OrderedRead {
 }
 
 /**
- * Repeated reads may overtake each other again, so repeating all of them at once could take quadratic time. With this limit, the number
- * in flight doubles with each round trip while they stay in order.
+ * Repeated reads may overtake each other again, so repeating all of them at once could take quadratic time.
+ * With this limit, the number in flight doubles with each round trip while they stay in order.
  */
 const REPEATS_PER_REPLY = 2;
-/** While a read waits, this many may overtake it. If it waits for the disk, their own data is fetched meanwhile. */
+/**
+ * While a read waits, this many may overtake it. If it waits for the disk, their own data is fetched
+ * meanwhile.
+ */
 const DROPPED_MAX = 256;
 
 /**
- * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in order, so they are sent without
- * waiting. If one is postponed or retried, the responses that overtake it are dropped, and those reads are repeated after it.
+ * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in
+ * order, so they are sent without waiting. If one is postponed or retried, the responses that overtake it are
+ * dropped, and those reads are repeated after it.
  */
 export class ReadOrder {
   /** By group. */
@@ -39,7 +43,10 @@ export class ReadOrder {
     return this.#dropped >= DROPPED_MAX;
   }
 
-  /** A queued read may be sent after later ones. It must not wait for them, because their replies wait for its own. */
+  /**
+   * A queued read may be sent after later ones. It must not wait for them, because their replies wait for its
+   * own.
+   */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
     let previous = this.#newest[group];
     let next: OrderedRead | undefined;

@@ -44,7 +44,10 @@ export interface RedisConnectionServer extends ClientServer {
   closed(connection: RedisConnection): void;
 }
 
-/** The initial state of a connection that runs a command of an HTTP client. The connection uses RESP3 and never replies MOVED. */
+/**
+ * The initial state of a connection that runs a command of an HTTP client. The connection uses RESP3 and
+ * never replies MOVED.
+ */
 export interface RedisPreset {
   /** Already authenticated. */
   readonly user: string;
@@ -79,7 +82,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly #scheduler: Scheduler;
   readonly #dispatcher: Dispatcher;
   readonly #connectedMs: number;
-  /** A command that was read and has to wait. It is admitted again at each attempt, because permissions may change meanwhile. */
+  /**
+   * A command that was read and has to wait. It is admitted again at each attempt, because permissions may
+   * change meanwhile.
+   */
   #blocked: Arguments | undefined;
   /** While a command waits for the node to start: until when, and the timer of the next attempt. */
   #startWait: { readonly untilMs: number; readonly timer: Timer } | undefined;
@@ -170,14 +176,18 @@ export class RedisConnection implements ConnectionProtocol, Client {
     try {
       if (!this.#handle(args)) this.#blocked = args;
     } catch (error) {
-      // If the command already has a position in the reply queue, its reply may be partly written, and an error can't replace it.
+      // If the command already has a position in the reply queue, its reply may be partly written, and an
+      // error can't replace it.
       if (replies.nextPosition !== position) throw error;
       this.#admission.reject(errorText(failureResponse(error, this.server.log)));
     }
     return this.#blocked === undefined;
   }
 
-  /** Admits, plans and starts one command. Returns `false` if the command has to wait; `handleNext` then tries it again later. */
+  /**
+   * Admits, plans and starts one command. Returns `false` if the command has to wait; `handleNext` then tries
+   * it again later.
+   */
   #handle(args: Arguments): boolean {
     if (this.#scheduler.hasBarrier) return false;
     const container = findCommand(args[0]!);
@@ -217,8 +227,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   /**
-   * Schedules another attempt of a command that waits for the node to start. Returns `false` instead if the command has waited long enough,
-   * the client has left, or the node is stopping.
+   * Schedules another attempt of a command that waits for the node to start. Returns `false` instead if the
+   * command has waited long enough, the client has left, or the node is stopping.
    */
   #waitsForStart(): boolean {
     const { clock, limits } = this.server;
@@ -271,7 +281,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   retryReads(): void {
-    // If the client has closed its side or the node is stopping, close the connection without waiting for its blocked command.
+    // If the client has closed its side or the node is stopping, close the connection without waiting for its
+    // blocked command.
     if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
       this.server.blocked.remove(this.id);
       this.connection.finish();
@@ -281,7 +292,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#replies.repeatReads(this.#dispatcher.send);
   }
 
-  /** Closes the connection after a protocol error. The error is the last reply, after those of the pending commands. */
+  /**
+   * Closes the connection after a protocol error. The error is the last reply, after those of the pending
+   * commands.
+   */
   refuse({ message }: ProtocolError): void {
     this.server.log.warn("closed a Redis connection: what it sent is not a stream of commands", {
       remote: this.connection.remote,

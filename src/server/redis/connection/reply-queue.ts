@@ -32,8 +32,9 @@ interface Entry {
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command has a position. The reply
- * at the oldest position is written straight to the output, and a later one is buffered until its turn.
+ * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command
+ * has a position. The reply at the oldest position is written straight to the output, and a later one is
+ * buffered until its turn.
  */
 export class ReplyQueue {
   /** Writes to the connection's output. */
@@ -135,7 +136,10 @@ export class ReplyQueue {
     this.#entry(position).isSuppressed = mode !== "on";
   }
 
-  /** Passes the next reply at `position` to `take` instead of the client. The position then awaits another reply. */
+  /**
+   * Passes the next reply at `position` to `take` instead of the client. The position then awaits another
+   * reply.
+   */
   capture(position: number, take: (reply: Uint8Array) => void): void {
     this.#captured = { position, take };
   }
@@ -257,7 +261,10 @@ export class ReplyQueue {
     }
   }
 
-  /** Called with each response to `read`. Returns whether its value does not fit now, so that `repeatReads` will send it again. */
+  /**
+   * Called with each response to `read`. Returns whether its value does not fit now, so that `repeatReads`
+   * will send it again.
+   */
   defers(position: number, read: ReadRequest, value: Uint8Array | undefined): boolean {
     this.#deferred.answered(position);
     const mustWait = value !== undefined && !this.#hasRoom(position) && this.#isWanted(position);

@@ -22,8 +22,8 @@ const commands = new Uint8Array(0);
 const HEADER_BYTES = 256;
 
 /**
- * The call or query that executes the commands of one group, or of the coordinator. `withTexts`: the leader does not know all of their scripts. `cursor`: continues
- * a long read.
+ * The call or query that executes the commands of one group, or of the coordinator. `withTexts`: the leader
+ * does not know all of their scripts. `cursor`: continues a long read.
  */
 export function callOf(
   { database, protocolVersion }: Client,
@@ -73,7 +73,10 @@ export function repeated({ server }: Client, request: ReadRequest, result: Uint8
   return repetition;
 }
 
-/** For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn` reads the response. */
+/**
+ * For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn`
+ * reads the response.
+ */
 export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
   const pipeline = {
     database: undefined,
@@ -133,7 +136,8 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // A scan or a count covers all shards, also those that this node has no replica of. A stale value could be cached after its invalidation.
+  // A scan or a count covers all shards, also those that this node has no replica of. A stale value could be
+  // cached after its invalidation.
   if (
     readsStale &&
     client.tracker === undefined &&

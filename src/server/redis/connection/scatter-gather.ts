@@ -16,8 +16,8 @@ const KEYS_AT_ONCE = 10_000;
 const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
 
 /**
- * Sends the requests of a series for a connection. The command is not atomic: after an error, some of its writes may have
- * happened and others not.
+ * Sends the requests of a series for a connection. The command is not atomic: after an error, some of its
+ * writes may have happened and others not.
  */
 export class ScatterGather implements ReplySink {
   readonly #context: CommandContext;
@@ -40,7 +40,10 @@ export class ScatterGather implements ReplySink {
   /** Requests are being sent, or will be at the end of the turn. */
   #isSending = false;
 
-  /** Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for the first responses. */
+  /**
+   * Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for the first
+   * responses.
+   */
   constructor(context: CommandContext, position: number, series: RequestSeries, expectedBytes: number) {
     this.#firstWindow = Math.min(SENT_AT_ONCE, Math.ceil(BYTES_IN_FLIGHT_MAX / expectedBytes));
     this.#context = context;
@@ -106,7 +109,10 @@ export class ScatterGather implements ReplySink {
     } else if (this.#inFlight < this.#inFlightMax) this.#sendLater();
   }
 
-  /** Short values do not prove that the next ones are short, so each response widens the window for values by only one request. */
+  /**
+   * Short values do not prove that the next ones are short, so each response widens the window for values by
+   * only one request.
+   */
   get #inFlightMax(): number {
     const fitting = Math.ceil(BYTES_IN_FLIGHT_MAX / this.#largestBytes);
     const responses = this.#sent - this.#inFlight;

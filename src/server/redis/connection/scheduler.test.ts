@@ -1,4 +1,7 @@
-/** Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and `b`, `c` and `f` are in the other. */
+/**
+ * Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and
+ * `b`, `c` and `f` are in the other.
+ */
 import { describe, expect, spyOn, test } from "bun:test";
 import { isCoordinated } from "../../../../protocol/client/coordinated.ts";
 import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";

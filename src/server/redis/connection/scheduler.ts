@@ -11,7 +11,8 @@ import type { ReplyQueue } from "./reply-queue.ts";
  * How a command is sent:
  *
  * - `direct`: at once, in a request of its own.
- * - `lone`: like `direct`, but no other command is pending or has arrived, so its keys need not be tracked yet.
+ * - `lone`: like `direct`, but no other command is pending or has arrived, so its keys need not be tracked
+ *   yet.
  * - `queued`: through the queue of its Raft group, in a pipeline with its neighbors.
  * - `coordinated`: through the queue for the coordinator.
  */
@@ -21,23 +22,26 @@ export type Route = "lone" | "direct" | "queued" | "coordinated";
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Decides when the commands of one connection are sent, so that they take effect on each key in their order. Requests in flight
- * may overtake each other, for example when one of them is retried after a failover. Sending one command at a time would be correct, but
- * would cost a commit for each command of a pipeline.
+ * Decides when the commands of one connection are sent, so that they take effect on each key in their order.
+ * Requests in flight may overtake each other, for example when one of them is retried after a failover.
+ * Sending one command at a time would be correct, but would cost a commit for each command of a pipeline.
  *
- * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that depends on a queued write. Every
- * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
- * keys, and gets them only if another command arrives before its reply.
+ * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that
+ * depends on a queued write. Every other command is sent directly, once no pending command conflicts with it.
+ * A lone command needs neither a queue nor a record of its keys, and gets them only if another command
+ * arrives before its reply.
  *
- * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue if it
- * suits the coordinator. Otherwise the queues wait for each other where their commands may share a key. `ReadOrder` orders only the
- * reads of one group, so a read across groups and other reads of its keys wait for each other too.
+ * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins
+ * that queue if it suits the coordinator. Otherwise the queues wait for each other where their commands may
+ * share a key. `ReadOrder` orders only the reads of one group, so a read across groups and other reads of its
+ * keys wait for each other too.
  *
- * A script goes to the group of its declared keys, and from there to the coordinator if it needs more. While a script that may do so is
- * pending, the connection sends nothing to other groups.
+ * A script goes to the group of its declared keys, and from there to the coordinator if it needs more. While
+ * a script that may do so is pending, the connection sends nothing to other groups.
  *
- * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
- * because each pipeline goes to the group of its first key, whose leader ends it before the first step of another group.
+ * After a split, the pending commands finish in the queue of the former group, and new commands wait for
+ * them. That queue still works, because each pipeline goes to the group of its first key, whose leader ends
+ * it before the first step of another group.
  */
 export class Scheduler {
   /** Changes only while no command is pending. */
@@ -48,13 +52,17 @@ export class Scheduler {
   readonly #queued: ConflictTracker;
   #coordinated: ConflictTracker | undefined;
   /**
-   * How many commands in the coordinator's queue really span groups. Other commands may join the queue only while there is such a command.
-   * Otherwise each could follow the one before it, and the queue might never drain.
+   * How many commands in the coordinator's queue really span groups. Other commands may join the queue only
+   * while there is such a command. Otherwise each could follow the one before it, and the queue might never
+   * drain.
    */
   #spanning = 0;
   /** The direct reads that span groups. */
   #spanningReads: Set<PendingCommand> | undefined;
-  /** How many direct and queued commands may turn out to need keys of other groups, and the one group to which they were all sent. */
+  /**
+   * How many direct and queued commands may turn out to need keys of other groups, and the one group to which
+   * they were all sent.
+   */
   #mayLeave = 0;
   #soleGroup = 0;
   /** By group, and then the coordinator's. A queue exists while it has commands. */
@@ -87,8 +95,8 @@ export class Scheduler {
   }
 
   /**
-   * How to send the connection's next command; `undefined`: it must wait. `groups`: those that it was planned with. `isLast`: nothing
-   * follows it in the input. There must be no barrier.
+   * How to send the connection's next command; `undefined`: it must wait. `groups`: those that it was planned
+   * with. `isLast`: nothing follows it in the input. There must be no barrier.
    */
   routeOf(next: PendingCommand, groups: GroupMap, isLast: boolean): Route | undefined {
     const isAlone = this.#replies.isEmpty;
@@ -203,7 +211,10 @@ export class Scheduler {
     this.#soleGroup = this.groupOf(pending);
   }
 
-  /** Whether `next` and a pending command go to different groups, although one of them may use undeclared keys of the other's group. */
+  /**
+   * Whether `next` and a pending command go to different groups, although one of them may use undeclared keys
+   * of the other's group.
+   */
   #mayMeetInOtherGroup(next: PendingCommand): boolean {
     if (this.#mayLeave > 0) return this.groupOf(next) !== this.#soleGroup;
     if (!next.mayLeaveGroup) return false;
@@ -226,8 +237,9 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` could overtake a direct write of the same key. A leader may reject the first write and accept the second. If the
-   * responses are then lost, the forwarder retries both, and the first write takes effect after the second.
+   * Whether `next` could overtake a direct write of the same key. A leader may reject the first write and
+   * accept the second. If the responses are then lost, the forwarder retries both, and the first write takes
+   * effect after the second.
    */
   #mayOvertakeWrite(next: PendingCommand): boolean {
     const mayBeRetried = next.writes && this.#client.database?.mode !== "quorum";
@@ -255,8 +267,8 @@ function goesToGroups({ route }: PendingCommand): boolean {
 }
 
 /**
- * Whether the coordinator may execute a command that does not need it. Its limits are lower than those of a group, so it must not get
- * commands such as LRANGE and RENAME, which may read whole collections.
+ * Whether the coordinator may execute a command that does not need it. Its limits are lower than those of a
+ * group, so it must not get commands such as LRANGE and RENAME, which may read whole collections.
  */
 function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
   if (plan === "local" || plan === "parts") return false;

@@ -21,7 +21,10 @@ async function start(count: number) {
   return clients;
 }
 
-/** Runs `event` before the request for the third part. `losesCursor`: the leader does not know that request's cursor. */
+/**
+ * Runs `event` before the request for the third part. `losesCursor`: the leader does not know that request's
+ * cursor.
+ */
 function interrupt(event: () => Promise<unknown>, losesCursor: boolean): void {
   const { handler } = nodes[0]!;
   const execute = handler.execute.bind(handler);

@@ -15,10 +15,11 @@ export interface StreamedReplyDependencies {
 }
 
 /**
- * The reply of a long read, which the leader returns in parts. The next part is requested when the client has read enough.
+ * The reply of a long read, which the leader returns in parts. The next part is requested when the client has
+ * read enough.
  *
- * If the leader has lost the read, as in a failover, it starts again. The bytes that were already sent are then skipped, provided that they
- * are the same.
+ * If the leader has lost the read, as in a failover, it starts again. The bytes that were already sent are
+ * then skipped, provided that they are the same.
  */
 export class StreamedReply implements LongReply, ReplySink {
   readonly reservedBytes = 0;

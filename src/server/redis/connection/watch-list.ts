@@ -5,7 +5,10 @@ export interface WatchedKey {
   /** `undefined`: the default keyspace. */
   readonly database: Keyspace | undefined;
   readonly key: Uint8Array;
-  /** The watch token from the key's shard. `undefined`: WATCH failed, so the key counts as changed unless it is watched again. */
+  /**
+   * The watch token from the key's shard. `undefined`: WATCH failed, so the key counts as changed unless it
+   * is watched again.
+   */
   readonly token: Uint8Array | undefined;
 }
 

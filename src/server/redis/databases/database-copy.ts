@@ -56,8 +56,8 @@ function copy(context: CommandContext, args: Arguments, position: number): void 
 }
 
 /**
- * Copies a key to another database. The two lie in different shards, so it reads the value first and then writes it: a change of the old
- * key in between is not copied.
+ * Copies a key to another database. The two lie in different shards, so it reads the value first and then
+ * writes it: a change of the old key in between is not copied.
  */
 function copyToDatabase(context: CommandContext, position: number, copy: DatabaseCopy): void {
   const { from, to, database } = copy;
@@ -130,7 +130,10 @@ function writeString(
   );
 }
 
-/** Sends a step in the name of the server, because the permission for COPY does not include DUMP and RESTORE. `done` borrows the reply in RESP. */
+/**
+ * Sends a step in the name of the server, because the permission for COPY does not include DUMP and RESTORE.
+ * `done` borrows the reply in RESP.
+ */
 function send(
   context: CommandContext,
   position: number,

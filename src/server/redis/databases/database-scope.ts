@@ -10,8 +10,8 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * The error for keys that one atomic step cannot use: for a cluster client, and below feature level 4. The leader checks again, because
- * this node may not know of a split yet.
+ * The error for keys that one atomic step cannot use: for a cluster client, and below feature level 4. The
+ * leader checks again, because this node may not know of a split yet.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
@@ -25,7 +25,10 @@ export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8
   return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
 }
 
-/** The shards of a database, for the duration of one command. Methods throw `CommandError` while the topology is unknown. */
+/**
+ * The shards of a database, for the duration of one command. Methods throw `CommandError` while the topology
+ * is unknown.
+ */
 export class DatabaseScope implements Scope {
   readonly node: ServerContext;
   readonly #database: Keyspace | undefined;

@@ -10,7 +10,9 @@ import { isDatabase } from "./databases.ts";
 /** `database`: `undefined` is database 0, the default keyspace. */
 export type FoundDatabase = { readonly database: Keyspace | undefined } | { readonly error: string };
 
-/** Finds a database by its number, or a keyspace by its name. A database that does not exist yet is created. */
+/**
+ * Finds a database by its number, or a keyspace by its name. A database that does not exist yet is created.
+ */
 export function findDatabase(
   context: CommandContext,
   name: Uint8Array,
@@ -25,8 +27,8 @@ export function isDefaultDatabase(name: Uint8Array): boolean {
 }
 
 /**
- * The node first looks at the keyspaces that it knows. If the name is not among them, it asks the system group, because another node may
- * just have created the keyspace, or creates the database.
+ * The node first looks at the keyspaces that it knows. If the name is not among them, it asks the system
+ * group, because another node may just have created the keyspace, or creates the database.
  */
 class DatabaseSearch implements ReplySink {
   readonly #context: CommandContext;

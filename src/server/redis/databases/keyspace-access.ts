@@ -8,7 +8,10 @@ export function mayUseKeyspace(access: Access, user: string | undefined, name: s
   return access.isOpen || (user !== undefined && access.permissionsOf(user).mayUseKeyspace(name));
 }
 
-/** Logs and returns the error if the client may not use one of `databases`, in which `undefined` is database 0. */
+/**
+ * Logs and returns the error if the client may not use one of `databases`, in which `undefined` is database
+ * 0.
+ */
 export function authorizeDatabases(
   access: Access,
   { user, client }: AuditedClient,

@@ -14,7 +14,10 @@ export interface CommandCount {
   /** Calls that were not executed, for example because of a wrong number of arguments. */
   rejected: number;
   microseconds: number;
-  /** By the exponent of two: calls that took at most that many microseconds, and more than the exponent before allows. */
+  /**
+   * By the exponent of two: calls that took at most that many microseconds, and more than the exponent before
+   * allows.
+   */
   readonly histogram: Uint32Array;
 }
 
@@ -46,15 +49,19 @@ export interface LatencyEvent {
 /** Redis' limits for what SLOWLOG shows. */
 const SHOWN_ARGUMENTS = 32;
 const SHOWN_BYTES = 128;
-/** Most samples of an event, at most one a second. */
+/** The maximum number of samples kept for a latency event. At most one is taken per second. */
 const SAMPLES_MAX = 160;
-/** Most error codes that are counted by name, because scripts can invent codes. The others count as ERR. */
+/**
+ * The maximum number of error codes that are counted by name, because scripts can invent codes. The others
+ * count as ERR.
+ */
 const ERROR_CODES_MAX = 128;
 const EXPONENT_MAX = 31;
 
 /**
- * How often commands were called, and how long they took: from the start of a command to its reply. That includes the way to other
- * nodes and the wait for a majority, but not the wait for earlier commands of the connection.
+ * How often commands were called, and how long they took: from the start of a command to its reply. That
+ * includes the way to other nodes and the wait for a majority, but not the wait for earlier commands of the
+ * connection.
  */
 export class CommandTimes {
   /** All commands that were answered. */
@@ -100,7 +107,10 @@ export class CommandTimes {
     return count;
   }
 
-  /** When a command starts that is run now: at the end of the one before, if that was in this turn of the event loop. */
+  /**
+   * When a command starts that is run now: at the end of the one before, if that was in this turn of the
+   * event loop.
+   */
   startMs(): number {
     return this.#turn.nowMs();
   }

@@ -12,7 +12,10 @@ export interface DatabaseCount {
   readonly database: string;
   /** An estimate, if the database is large and has no counters. */
   readonly keys: number;
-  /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
+  /**
+   * Keys that expire, and the average time that is left to them. Both come from a sample, if there are many
+   * keys.
+   */
   readonly expiring: number;
   readonly averageTtlMs: number;
   /** Hashes in which a field expires. It comes from a sample, if there are many hashes. */

@@ -1,6 +1,9 @@
 /** Settings of Redis that have no effect here. CONFIG accepts them because programs and tools set them. */
 
-/** What a value must look like. A `count` is an integer that is not negative, and a list has the allowed words. */
+/**
+ * What a value must look like. A `count` is an integer that is not negative, and a list has the allowed
+ * words.
+ */
 export type Form = "text" | "integer" | "count" | "memory" | "events" | readonly string[];
 
 export const YES_NO = ["yes", "no"];

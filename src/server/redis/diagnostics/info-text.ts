@@ -14,8 +14,9 @@ type InfoAsker = Asker & { readonly server: ServerContext };
 type Field = readonly [name: string, value: string | number];
 
 /**
- * The reply of INFO. A field with Redis' name has Redis' meaning; what has no counterpart here is left out. `sections`: the names
- * of the wanted ones in lower case; none for all. `status`: `undefined` while the node loads.
+ * The reply of INFO. A field with Redis' name has Redis' meaning; what has no counterpart here is left out.
+ * `sections`: the names of the wanted ones in lower case; none for all. `status`: `undefined` while the node
+ * loads.
  */
 export function infoText(
   status: NodeStatus | undefined,

@@ -19,7 +19,10 @@ import type { DatabaseCount, DatabaseCounts } from "./database-counts.ts";
 type Estimate = Pick<Counted, "keys" | "expiring" | "bytes">;
 type CountedServer = ServerContext & { readonly log: Log };
 
-/** INFO waits this long for new counts, and then returns the last ones. After such a delay it waits only briefly, until a pass is fast again. */
+/**
+ * INFO waits this long for new counts, and then returns the last ones. After such a delay it waits only
+ * briefly, until a pass is fast again.
+ */
 const WAIT_MS = 500;
 const SHORT_WAIT_MS = 20;
 /** A slow pass is followed by a pause of this many times its duration. */
@@ -32,7 +35,10 @@ const SAMPLED_KEYS_MAX = 256;
 const OVERESTIMATE_MAX = 4;
 const SAMPLES_MAX = 64;
 
-/** How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that this node leads. */
+/**
+ * How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that
+ * this node leads.
+ */
 export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
   #counts: readonly DatabaseCount[] = [];
@@ -140,7 +146,10 @@ export class KeyCounts implements DatabaseCounts {
     };
   }
 
-  /** From counters, or else from the engines. `undefined`: the database is leaderless, or a replica cannot be asked. */
+  /**
+   * From counters, or else from the engines. `undefined`: the database is leaderless, or a replica cannot be
+   * asked.
+   */
   async #estimate(scope: DatabaseScope, keyspace: Keyspace | undefined): Promise<Estimate | undefined> {
     const ranges = scope.listedRanges();
     if (ranges === undefined) return undefined;
@@ -171,7 +180,10 @@ export class KeyCounts implements DatabaseCounts {
     return sum;
   }
 
-  /** Visits up to `limit` keys. Returns the share of the shards that it has read, of which an unfinished one counts half. */
+  /**
+   * Visits up to `limit` keys. Returns the share of the shards that it has read, of which an unfinished one
+   * counts half.
+   */
   async #scan(
     shards: readonly ShardId[],
     keyspace: Keyspace | undefined,
@@ -195,7 +207,10 @@ export class KeyCounts implements DatabaseCounts {
     return 1;
   }
 
-  /** A replica on a node of an earlier version does not know the step. Its error must not cost the other counts. */
+  /**
+   * A replica on a node of an earlier version does not know the step. Its error must not cost the other
+   * counts.
+   */
   #hasExpiringFields(key: Uint8Array, keyspace: Keyspace | undefined): Promise<boolean> {
     const request = { ...requestOf(key, [HAS_EXPIRING_FIELDS, key], "stale"), keyspace: keyspace?.id };
     return this.#ask(
@@ -205,7 +220,10 @@ export class KeyCounts implements DatabaseCounts {
     ).catch(() => false);
   }
 
-  /** Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is an error. */
+  /**
+   * Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is
+   * an error.
+   */
   #ask<T>(
     request: ClientRequest,
     use: (response: ClientResponse) => T,
@@ -227,14 +245,16 @@ function scanLimit(estimate: Estimate | undefined): number {
   if (estimate === undefined) return SMALL.keys;
   const isSmall =
     estimate.keys <= OVERESTIMATE_MAX * SMALL.keys && estimate.bytes <= OVERESTIMATE_MAX * SMALL.bytes;
-  // The bytes may belong to deleted keys. Then the estimate has few keys, and a sample may still find all of them.
+  // The bytes may belong to deleted keys. Then the estimate has few keys, and a sample may still find all of
+  // them.
   const fitting = Math.ceil((SMALL.bytes * estimate.keys) / estimate.bytes) || SAMPLED_KEYS_MAX;
   return isSmall ? SMALL.keys : Math.min(SAMPLED_KEYS_MAX, fitting);
 }
 
 /**
- * Counts keys, and keeps a sample of them. Keeping every n-th key would miss a regular pattern, such as two keys per user of which one
- * expires. So each key gets a ticket from its position by Fibonacci hashing, and the sample has the keys with the lowest tickets.
+ * Counts keys, and keeps a sample of them. Keeping every n-th key would miss a regular pattern, such as two
+ * keys per user of which one expires. So each key gets a ticket from its position by Fibonacci hashing, and
+ * the sample has the keys with the lowest tickets.
  */
 class Sample {
   count = 0;

@@ -92,7 +92,10 @@ export class Monitors {
     this.#own.delete(subscriber);
   }
 
-  /** A client has sent a command. Only to be called if `areWatching`. The filters of all monitors share the limit of a command. */
+  /**
+   * A client has sent a command. Only to be called if `areWatching`. The filters of all monitors share the
+   * limit of a command.
+   */
   show(command: Command, args: Arguments, client: MonitoredClient): void {
     try {
       this.#server.work.measure(() => this.#show(command, args, client));

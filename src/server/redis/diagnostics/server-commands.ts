@@ -137,7 +137,10 @@ function status(context: CommandContext, _args: Arguments, position: number): vo
   );
 }
 
-/** Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a status. */
+/**
+ * Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a
+ * status.
+ */
 function replyWithStatus(
   context: CommandContext,
   position: number,

@@ -1,6 +1,7 @@
 /**
- * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in `IGNORED_SETTINGS`
- * keep what was set until the node stops. Those that depend on how the node was started can't be changed.
+ * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in
+ * `IGNORED_SETTINGS` keep what was set until the node stops. Those that depend on how the node was started
+ * can't be changed.
  */
 
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
@@ -29,7 +30,7 @@ export interface SettingsDependencies {
 export class Settings {
   /** Commands that take at least as many microseconds are kept for SLOWLOG; negative: none. */
   slowerThanUs = 10_000;
-  /** Most commands that SLOWLOG keeps. */
+  /** The maximum number of commands that SLOWLOG keeps. */
   slowCommandsMax = 128;
   /** Commands that take at least as many milliseconds are events of LATENCY; 0: none. */
   latencyThresholdMs = 0;
@@ -37,7 +38,7 @@ export class Settings {
   keyEvents = "AKE";
   /** Whether CONFIG SET has given `keyEvents` its value. */
   areKeyEventsSet = false;
-  /** Most keys that CLIENT TRACKING remembers; 0: any number. */
+  /** The maximum number of keys that CLIENT TRACKING remembers; 0: any number. */
   trackedKeysMax = 1_000_000;
   readonly #server: SettingsDependencies;
   readonly #free = new Map<string, Setting>(
@@ -60,7 +61,10 @@ export class Settings {
       .sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Changes settings, all or none. Returns the error if one of them can't be changed so. `quote` shows the unknown name of a change. */
+  /**
+   * Changes settings, all or none. Returns the error if one of them can't be changed so. `quote` shows the
+   * unknown name of a change.
+   */
   change(
     changes: readonly (readonly [name: string, value: string])[],
     quote: (index: number) => string,
@@ -99,7 +103,10 @@ export class Settings {
     }
   }
 
-  /** A program that changes such a setting may rely on its effect, but an error would break the many that do not. */
+  /**
+   * A program that changes such a setting may rely on its effect, but an error would break the many that do
+   * not.
+   */
   #setIgnored(name: string, setting: Setting, value: string): void {
     if (value !== setting.value && !setting.hasWarned) {
       setting.hasWarned = true;

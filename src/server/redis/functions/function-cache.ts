@@ -16,7 +16,9 @@ import { errorText } from "../../../redis/errors.ts";
 import { type Script, scriptOf } from "../../../redis/lua/script.ts";
 import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
 
-/** This node's copy of the function libraries. It is valid during a lease from the leader of the system group. */
+/**
+ * This node's copy of the function libraries. It is valid during a lease from the leader of the system group.
+ */
 export class FunctionCache {
   readonly #server: SystemClient;
   #catalog: FunctionCatalog = { version: "", libraries: [] };
@@ -29,14 +31,19 @@ export class FunctionCache {
   #failure: string | undefined;
   /** The commands that wait for a read, each with the function that resumes its connection. */
   readonly #waiting = new Map<Arguments, () => void>();
-  /** Commands that arrived before a finished read began. They need no lease, which may have ended during a slow read. */
+  /**
+   * Commands that arrived before a finished read began. They need no lease, which may have ended during a
+   * slow read.
+   */
   readonly #served = new WeakSet<Arguments>();
 
   constructor(server: SystemClient) {
     this.#server = server;
   }
 
-  /** Whether a command may use the cache now. If not, `resume` is called when the connection should ask again. */
+  /**
+   * Whether a command may use the cache now. If not, `resume` is called when the connection should ask again.
+   */
   isReadyFor(command: Arguments, resume: () => void): boolean {
     const leftMs = this.#leaseUntilMs - this.#server.clock.nowMs();
     if (leftMs <= 0) {

@@ -1,4 +1,7 @@
-/** FUNCTION LOAD, RESTORE, DELETE and FLUSH. This node compiles the libraries, and the system group checks them against the others. */
+/**
+ * FUNCTION LOAD, RESTORE, DELETE and FLUSH. This node compiles the libraries, and the system group checks
+ * them against the others.
+ */
 import {
   FUNCTION_NAME_BYTES_MAX,
   type FunctionChange,

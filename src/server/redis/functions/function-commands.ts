@@ -1,4 +1,7 @@
-/** FUNCTION and its subcommands. `docs/internals/decisions/function-leases.md` explains how a change reaches all nodes. */
+/**
+ * FUNCTION and its subcommands. `docs/internals/decisions/function-leases.md` explains how a change reaches
+ * all nodes.
+ */
 import type { FunctionLibrary } from "../../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";

@@ -24,7 +24,10 @@ export function validateFeature({ features }: Pick<SystemClient, "features">): s
   return `ERR functions need feature level ${levelOf("functions").level}, which not all nodes of the cluster support yet`;
 }
 
-/** Calls `send` until the response is final or the time is over, because Redis clients do not retry. The request must be idempotent. */
+/**
+ * Calls `send` until the response is final or the time is over, because Redis clients do not retry. The
+ * request must be idempotent.
+ */
 export function askSystemGroup(
   clock: Clock,
   send: (sink: ReplySink) => void,

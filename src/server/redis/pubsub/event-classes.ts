@@ -23,7 +23,10 @@ const CLASS_OF = new Map(
   ),
 );
 
-/** Whether the letters of `notify-keyspace-events` select an event. `A` stands for all classes but `m` and `n`. */
+/**
+ * Whether the letters of `notify-keyspace-events` select an event. `A` stands for all classes but `m` and
+ * `n`.
+ */
 export function selects(letters: string, event: string): boolean {
   const letter = CLASS_OF.get(event);
   if (letter === "m" || letter === "n") return letters.includes(letter);

@@ -1,6 +1,7 @@
 /**
- * Merges what several replicas report about the same groups into one stream. All replicas give a change the same revision, and a child
- * group continues the revisions of its parent. So one cursor for each shard removes the copies, and reveals a gap.
+ * Merges what several replicas report about the same groups into one stream. All replicas give a change the
+ * same revision, and a child group continues the revisions of its parent. So one cursor for each shard
+ * removes the copies, and reveals a gap.
  */
 import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import type { Clock } from "../../../env/env.ts";
@@ -20,9 +21,13 @@ interface Received {
   readonly atMs: number;
 }
 
-/** A segment waits this long for another replica to fill the gap before it, or for the name of a new keyspace. */
+/**
+ * A segment waits this long for another replica to fill the gap before it, or for the name of a new keyspace.
+ */
 export const GAP_WAIT_MS = 1_000;
-/** The stream is not current once no leader has confirmed a shard for this long. An election takes less time. */
+/**
+ * The stream is not current once no leader has confirmed a shard for this long. An election takes less time.
+ */
 export const UNCONFIRMED_MS = 3_000;
 
 export class EventMerger {

@@ -1,4 +1,7 @@
-/** Gathers the key events of this node's replicas for the feeds of this node and of others. Without a feed it does nothing. */
+/**
+ * Gathers the key events of this node's replicas for the feeds of this node and of others. Without a feed it
+ * does nothing.
+ */
 
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { type KeyspaceId, shardId } from "../../../../protocol/ids.ts";

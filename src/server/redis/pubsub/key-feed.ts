@@ -1,6 +1,7 @@
 /**
- * The key events of the whole cluster, each once and in the order of its group. The feed reads from this node's replicas and from those of
- * all other nodes. So it needs no change when a leader dies or a replica moves, and the first copy of an event arrives without delay.
+ * The key events of the whole cluster, each once and in the order of its group. The feed reads from this
+ * node's replicas and from those of all other nodes. So it needs no change when a leader dies or a replica
+ * moves, and the first copy of an event arrives without delay.
  */
 import type { Features } from "../../../../protocol/features.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -103,7 +104,10 @@ export class KeyFeed {
     if (this.#waiting.length > 0) this.#settle();
   }
 
-  /** A feed starts after the revisions of the leaders. Otherwise it would report old changes that a replica is still applying. */
+  /**
+   * A feed starts after the revisions of the leaders. Otherwise it would report old changes that a replica is
+   * still applying.
+   */
   #settle(): void {
     const { clock, features } = this.#server;
     const merger = this.#merger;

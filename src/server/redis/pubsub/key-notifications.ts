@@ -1,4 +1,7 @@
-/** Keyspace notifications: messages about what happens to keys, as in Redis. Without a subscriber they cost nothing, so they are on by default. */
+/**
+ * Keyspace notifications: messages about what happens to keys, as in Redis. Without a subscriber they cost
+ * nothing, so they are on by default.
+ */
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { NO_EVENT } from "../../../data/transaction.ts";
@@ -37,7 +40,10 @@ export class KeyNotifications {
     this.#server = server;
   }
 
-  /** Whether a subscription may receive notifications. A pattern such as `*` does so only once `notify-keyspace-events` is set. */
+  /**
+   * Whether a subscription may receive notifications. A pattern such as `*` does so only once
+   * `notify-keyspace-events` is set.
+   */
   isAboutKeys(topic: Topic, name: Uint8Array): boolean {
     if (topic === "shardChannels") return false;
     const start = nameOfBytes(name.subarray(0, PREFIX.length));
@@ -52,7 +58,10 @@ export class KeyNotifications {
     if (this.#feed !== undefined || this.#local !== undefined) this.follow(() => {});
   }
 
-  /** To be called when a subscription about keys has begun, or the setting has changed. After `ready`, no change is left out. */
+  /**
+   * To be called when a subscription about keys has begun, or the setting has changed. After `ready`, no
+   * change is left out.
+   */
   follow(ready: () => void): void {
     const wish = this.#wanted();
     if (this.#server.redirect === "moved") this.#followLocally(wish);

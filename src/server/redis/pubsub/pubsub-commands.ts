@@ -1,4 +1,6 @@
-/** Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on. */
+/**
+ * Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on.
+ */
 
 import type { Channels } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
@@ -100,7 +102,10 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
 
 const ALL = utf8("*");
 const NOTHING = new Uint8Array(0);
-/** These commands have no rollback, so the limit of CPU time cannot end them. This many names take less than a second. */
+/**
+ * These commands have no rollback, so the limit of CPU time cannot end them. This many names take less than a
+ * second.
+ */
 const NAMES_MAX = 200_000;
 
 function subscribeCommand(name: string, topic: Topic, syntax: string, summary: string): CommandRow {
@@ -268,9 +273,9 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
 }
 
 /**
- * Counts the subscribers of everything that matches the glob `pattern`, on all nodes. Cluster clients ask each node themselves, so they
- * get the counts of this one, as from Redis Cluster. The names have one character for each byte. If another node refuses the work, its error
- * becomes the reply at `position`.
+ * Counts the subscribers of everything that matches the glob `pattern`, on all nodes. Cluster clients ask
+ * each node themselves, so they get the counts of this one, as from Redis Cluster. The names have one
+ * character for each byte. If another node refuses the work, its error becomes the reply at `position`.
  */
 function countSubscribers(
   context: CommandContext,

@@ -7,7 +7,10 @@ import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts
 import type { KeyEvent } from "../../../data/key-events.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 
-/** All wanted events of a group after the revision `from`, up to and including `to`. Both are 0 for events without a revision. */
+/**
+ * All wanted events of a group after the revision `from`, up to and including `to`. Both are 0 for events
+ * without a revision.
+ */
 export interface Segment {
   readonly shards: ShardRange;
   readonly from: number;

@@ -127,7 +127,10 @@ export class Subscriptions {
     return count;
   }
 
-  /** Sends a message to the subscribers of `channel`, and returns their number. A client with several subscriptions counts for each. */
+  /**
+   * Sends a message to the subscribers of `channel`, and returns their number. A client with several
+   * subscriptions counts for each.
+   */
   publish(
     topic: "channels" | "shardChannels",
     channel: Uint8Array,
@@ -144,8 +147,9 @@ export class Subscriptions {
   }
 
   /**
-   * The patterns that match `channel`. They share the limit of a command. If they exceed it, the pattern that is being matched is most
-   * likely a slow one, which would delay every message. Its subscribers are disconnected, and the other patterns get a new limit.
+   * The patterns that match `channel`. They share the limit of a command. If they exceed it, the pattern that
+   * is being matched is most likely a slow one, which would delay every message. Its subscribers are
+   * disconnected, and the other patterns get a new limit.
    */
   #patternsOf(channel: Uint8Array): readonly Subscribed[] {
     const found: Subscribed[] = [];

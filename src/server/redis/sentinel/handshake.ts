@@ -1,9 +1,11 @@
 /**
- * A node is a data server, a sentinel and a member of a Redis Cluster on one port, but a Redis process is only one of them. Clients
- * that probe for the kind of server need one consistent answer, so the node infers from a connection's commands which one is wanted.
+ * A node is a data server, a sentinel and a member of a Redis Cluster on one port, but a Redis process is
+ * only one of them. Clients that probe for the kind of server need one consistent answer, so the node infers
+ * from a connection's commands which one is wanted.
  *
- * StackExchange.Redis sends SENTINEL MASTERS and INFO to every server, and believes the last reply. To data servers, it first sends
- * CLIENT and CONFIG GET, and finally CLUSTER NODES. If that succeeds, it refuses commands on several slots and other databases than 0.
+ * StackExchange.Redis sends SENTINEL MASTERS and INFO to every server, and believes the last reply. To data
+ * servers, it first sends CLIENT and CONFIG GET, and finally CLUSTER NODES. If that succeeds, it refuses
+ * commands on several slots and other databases than 0.
  */
 import type { NodeInfo } from "../../node-info.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
@@ -15,7 +17,10 @@ const SETUP_COMMAND = /^(client\|.*|config\|get)$/;
 export class Handshake {
   /** The connection has sent SENTINEL, and nothing that only a data server is asked. */
   usesSentinel = false;
-  /** The connection has sent SENTINEL MASTERS directly after CONFIG GET, as StackExchange.Redis does under any library name. */
+  /**
+   * The connection has sent SENTINEL MASTERS directly after CONFIG GET, as StackExchange.Redis does under any
+   * library name.
+   */
   probesDataServer = false;
   #usesData = false;
   #isOver = false;
@@ -51,7 +56,10 @@ export function hidesCluster(asker: Asker): boolean {
   return asker.server.info.isStandalone === true || needsStandalone(asker);
 }
 
-/** Whether the client would take the node for a sentinel or a cluster if a probe succeeded, although it wants a data server. */
+/**
+ * Whether the client would take the node for a sentinel or a cluster if a probe succeeded, although it wants
+ * a data server.
+ */
 export function needsStandalone({ server, handshake, libraryName }: Asker): boolean {
   if (server.redirect === "moved") return false;
   return handshake?.probesDataServer === true || libraryName?.startsWith("SE.Redis") === true;

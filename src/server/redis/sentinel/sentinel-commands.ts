@@ -1,4 +1,7 @@
-/** SENTINEL: lets clients without cluster support find a node that is up. Every master name stands for the whole cluster. */
+/**
+ * SENTINEL: lets clients without cluster support find a node that is up. Every master name stands for the
+ * whole cluster.
+ */
 import type { TopologyNode } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { parseAddress } from "../../../lib/address.ts";
@@ -53,7 +56,10 @@ export const SENTINEL_COMMAND: CommandRow = {
   ],
 };
 
-/** Unlike in Redis, these are not `admin` commands: they change nothing, and the users of applications need them. */
+/**
+ * Unlike in Redis, these are not `admin` commands: they change nothing, and the users of applications need
+ * them.
+ */
 function question(name: string, arity: 2 | 3, summary: string, answer: Answer): CommandRow {
   return {
     name,
@@ -76,9 +82,9 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
 }
 
 /**
- * Every node reports the role `master`, and a client such as Predis fails if a listed replica does so. Therefore only those clients get
- * replicas that do not check their role, and cannot fall back on the master. Older versions of ioredis send no library name, but spell
- * the command in lower case.
+ * Every node reports the role `master`, and a client such as Predis fails if a listed replica does so.
+ * Therefore only those clients get replicas that do not check their role, and cannot fall back on the master.
+ * Older versions of ioredis send no library name, but spell the command in lower case.
  */
 function needsReplicas({ libraryName }: CommandContext, args: Arguments): boolean {
   if (libraryName !== "") return /^(ioredis|node-redis|Lettuce)/.test(libraryName);

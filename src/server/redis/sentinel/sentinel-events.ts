@@ -7,11 +7,11 @@ import type { ReceiverFilter, Subscriber, Subscriptions } from "../pubsub/subscr
 import type { SentinelView } from "./sentinel-view.ts";
 
 /**
- * How long a new master must last before `+switch-master` names it. The clients of a killed master reconnect by themselves meanwhile.
- * ioredis closes for good if the event arrives while it is asking for the master.
+ * How long a new master must last before `+switch-master` names it. The clients of a killed master reconnect
+ * by themselves meanwhile. ioredis closes for good if the event arrives while it is asking for the master.
  */
 const SWITCH_DELAY_MS = 1_000;
-/** Most names from clients for which events are published. */
+/** The maximum number of names from clients for which events are published. */
 const ASKED_NAMES_MAX = 64;
 /** The fields of an event are separated by spaces. */
 const NAME_IN_EVENTS = /^[!-~]{1,128}$/;

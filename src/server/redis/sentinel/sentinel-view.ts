@@ -1,22 +1,34 @@
-/** The cluster as a Redis Sentinel would describe it: one master, and the other nodes as both replicas and sentinels. */
+/**
+ * The cluster as a Redis Sentinel would describe it: one master, and the other nodes as both replicas and
+ * sentinels.
+ */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ShardPlace, Topology, TopologyNode } from "../../../../protocol/messages.ts";
 
 export interface NodeHealth {
   /** Whether a node is this one, or is connected and not known to be dead. */
   readonly isUp: (node: NodeId) => boolean;
-  /** Whether nothing was heard from a node for an election timeout. It may hang, although it still counts as up. */
+  /**
+   * Whether nothing was heard from a node for an election timeout. It may hang, although it still counts as
+   * up.
+   */
   readonly isSilent: (node: NodeId) => boolean;
 }
 
 export interface SentinelView {
-  /** The node that clients should use. `undefined` during an election, and while this node is starting or cut off. */
+  /**
+   * The node that clients should use. `undefined` during an election, and while this node is starting or cut
+   * off.
+   */
   readonly master: TopologyNode | undefined;
   /** A master is expected soon. */
   readonly isElecting: boolean;
   /** The nodes that clients may use, including the master. */
   readonly available: readonly TopologyNode[];
-  /** Empty without a master. A single node is its own replica, so that clients that read from replicas work with it too. */
+  /**
+   * Empty without a master. A single node is its own replica, so that clients that read from replicas work
+   * with it too.
+   */
   readonly replicas: readonly TopologyNode[];
   /** All nodes that are not leaving the cluster, whether they are up or not. */
   readonly members: readonly TopologyNode[];
@@ -25,8 +37,9 @@ export interface SentinelView {
 }
 
 /**
- * Any node could be the master. The leader of the first group is chosen because it saves a hop, because all nodes agree on it, and
- * because its election shows that it reaches a majority. Groups without a reachable majority are skipped.
+ * Any node could be the master. The leader of the first group is chosen because it saves a hop, because all
+ * nodes agree on it, and because its election shows that it reaches a majority. Groups without a reachable
+ * majority are skipped.
  */
 export function sentinelView(topology: Topology | undefined, { isUp, isSilent }: NodeHealth): SentinelView {
   const members = topology?.nodes.filter(({ standing }) => standing === "member") ?? [];

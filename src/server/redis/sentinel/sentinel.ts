@@ -1,4 +1,7 @@
-/** The Sentinel role of a node: it names a master to clients, and publishes Sentinel's events to its own subscribers. */
+/**
+ * The Sentinel role of a node: it names a master to clients, and publishes Sentinel's events to its own
+ * subscribers.
+ */
 import type { Clock } from "../../../env/env.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Subscriptions } from "../pubsub/subscriptions.ts";
@@ -16,7 +19,10 @@ interface SentinelServer {
   readonly subscriptions: Subscriptions;
 }
 
-/** How long a question waits for the end of an election, or of the node's start. Some clients fail at once if no master is named. */
+/**
+ * How long a question waits for the end of an election, or of the node's start. Some clients fail at once if
+ * no master is named.
+ */
 const ELECTION_WAIT_MS = 3_000;
 
 export class Sentinel {
@@ -37,7 +43,10 @@ export class Sentinel {
     this.#startedMs = server.clock.nowMs();
   }
 
-  /** Calls `answer` with the current view, or later if a master is expected soon. `name`: the master name in the question, or empty. */
+  /**
+   * Calls `answer` with the current view, or later if a master is expected soon. `name`: the master name in
+   * the question, or empty.
+   */
   ask(name: string, answer: (view: SentinelView) => void): void {
     this.#wasAsked = true;
     this.#events.addName(name);
@@ -47,8 +56,9 @@ export class Sentinel {
   }
 
   /**
-   * Whether an INFO without arguments is the ready check of ioredis, which must not see a role. It drops a connection whose role differs
-   * from the one that it asked Sentinel for, and the node cannot know which one that was.
+   * Whether an INFO without arguments is the ready check of ioredis, which must not see a role. It drops a
+   * connection whose role differs from the one that it asked Sentinel for, and the node cannot know which one
+   * that was.
    */
   isReadyCheck(client: { readonly libraryName: string }): boolean {
     if (!client.libraryName.startsWith("ioredis") || this.#checkedClients.has(client)) return false;
@@ -58,7 +68,8 @@ export class Sentinel {
 
   /** Publishes changes and answers waiting questions. The server calls it several times a second. */
   sweep(): void {
-    // Without Sentinel clients, a subscriber to all channels gets no events that a Redis server would not send.
+    // Without Sentinel clients, a subscriber to all channels gets no events that a Redis server would not
+    // send.
     if (!this.#wasAsked && !this.#events.haveSubscribers) {
       this.#events.reset();
       return;

@@ -1,4 +1,7 @@
-/** Sends the invalidations of a tracking connection to it, or to the connection that REDIRECT names, which may be on another node. */
+/**
+ * Sends the invalidations of a tracking connection to it, or to the connection that REDIRECT names, which may
+ * be on another node.
+ */
 
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { callerOf, withCaller } from "../../../../protocol/client/caller.ts";
@@ -56,7 +59,8 @@ export class InvalidationSender {
     this.#queued = undefined;
     sendToConnection(this.#client, this.#redirect, content, (result) => {
       if (result === "closed" || result === "denied") this.#reportBroken();
-      // The receiver may be alive and lack an invalidation. A client empties its cache when it loses a connection.
+      // The receiver may be alive and lack an invalidation. A client empties its cache when it loses a
+      // connection.
       else if (result === "unknown") this.#client.quit();
     });
   }
@@ -79,7 +83,10 @@ export function checkReceiver(sender: Sender, id: number, done: (result: Deliver
   else done(mayReceive(receiver, onlyUserOf(sender)) ? "sent" : "denied");
 }
 
-/** Sends invalidations to a connection of another node. A caller in the request limits it to the connections of that user. */
+/**
+ * Sends invalidations to a connection of another node. A caller in the request limits it to the connections
+ * of that user.
+ */
 function sendToConnection(
   sender: Sender,
   id: number,
@@ -108,7 +115,10 @@ function sendToConnection(
   handler.execute(withCaller(request, caller), { reply }, 0, "forward");
 }
 
-/** An invalidation for another user counts as a message on `CHANNEL`. `undefined`: the sender may reach every user. */
+/**
+ * An invalidation for another user counts as a message on `CHANNEL`. `undefined`: the sender may reach every
+ * user.
+ */
 function onlyUserOf({ server: { access }, identity }: Sender): string | undefined {
   const user = identity.user ?? DEFAULT_USER_NAME;
   return access.isOpen || access.permissionsOf(user).mayUseChannel(CHANNEL_BYTES, false) ? undefined : user;

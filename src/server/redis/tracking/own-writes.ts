@@ -1,11 +1,13 @@
 /**
- * NOLOOP: recognizes the events that a connection has caused. The log does not name connections, so the evidence comes from the results
- * of its writes. An event can overtake a result, and therefore waits until the writes that were in flight at its arrival have ended.
+ * NOLOOP: recognizes the events that a connection has caused. The log does not name connections, so the
+ * evidence comes from the results of its writes. An event can overtake a result, and therefore waits until
+ * the writes that were in flight at its arrival have ended.
  *
- * The result of a call names its log record, which identifies the events exactly. Other requests, such as the parts of an MSET across
- * groups, name none, so their events are counted. An unconditional SET that succeeds causes exactly one `set` event, and permits the
- * connection to skip one. If it skips that of another client, it gets the invalidation for its own write. A DEL permits it to skip
- * a `del` event until the key is written again, because the client knows that the key is missing.
+ * The result of a call names its log record, which identifies the events exactly. Other requests, such as the
+ * parts of an MSET across groups, name none, so their events are counted. An unconditional SET that succeeds
+ * causes exactly one `set` event, and permits the connection to skip one. If it skips that of another client,
+ * it gets the invalidation for its own write. A DEL permits it to skip a `del` event until the key is written
+ * again, because the client knows that the key is missing.
  */
 import type { WrittenRecord } from "../../../../protocol/client/call-codec.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -62,8 +64,9 @@ export class OwnWrites {
   }
 
   /**
-   * To be called before a write is sent. The returned function ends the write; only its first call counts. It takes the record of a
-   * call, or `predicted` if the write has succeeded without one, or `undefined` if it has failed or blocked.
+   * To be called before a write is sent. The returned function ends the write; only its first call counts. It
+   * takes the record of a call, or `predicted` if the write has succeeded without one, or `undefined` if it
+   * has failed or blocked.
    */
   begin(prediction?: Prediction): (result?: WrittenRecord | "predicted") => void {
     const write = { order: ++this.#order, prediction };

@@ -1,4 +1,7 @@
-/** Remembers which keys change while scripts are in flight, because only a script's result tells which keys it has read. */
+/**
+ * Remembers which keys change while scripts are in flight, because only a script's result tells which keys it
+ * has read.
+ */
 const KEYS_MAX = 10_000;
 
 export class RecentChanges {

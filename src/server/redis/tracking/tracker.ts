@@ -1,9 +1,10 @@
 /**
  * The tracking state of one connection.
  *
- * A key enters the table before its read is sent, so no later change is missed. A change may then be reported while the read is in flight.
- * Its invalidation follows the reply, because the client would otherwise cache an old value for ever. The keys of a script are known only
- * from its result, so they are compared with the changes since it was sent. A blocked command counts as in flight only during its attempts.
+ * A key enters the table before its read is sent, so no later change is missed. A change may then be reported
+ * while the read is in flight. Its invalidation follows the reply, because the client would otherwise cache
+ * an old value for ever. The keys of a script are known only from its result, so they are compared with the
+ * changes since it was sent. A blocked command counts as in flight only during its attempts.
  */
 import type { ScriptKeys, WrittenRecord } from "../../../../protocol/client/call-codec.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
@@ -35,7 +36,10 @@ export interface TrackerHost {
 
 /** The stages of a command, in their order. */
 export interface TrackedCommand {
-  /** Whether the command should be sent as a call whose result lists the keys of its scripts and its log record. */
+  /**
+   * Whether the command should be sent as a call whose result lists the keys of its scripts and its log
+   * record.
+   */
   readonly wantsKeys: boolean;
   /** An attempt of a blocking command has found nothing. */
   readonly blocked: () => void;
@@ -140,7 +144,8 @@ export class Tracker {
         this.#track(read, readKeys);
       },
       executed: (keys, record) => {
-        // Without a record, the prediction holds: the write has changed nothing, or the leader runs version 0.3.0.
+        // Without a record, the prediction holds: the write has changed nothing, or the leader runs version
+        // 0.3.0.
         if (record !== undefined) endWrite?.(record);
         if (!runsScript) return;
         areKeysUnknown = keys === undefined;
@@ -157,7 +162,8 @@ export class Tracker {
         if (runsScript) recent.end();
         this.#release(read);
         if (areKeysUnknown) this.invalidateAll();
-        // The client may look into its cache as soon as it has the reply, and the event of its write can take longer.
+        // The client may look into its cache as soon as it has the reply, and the event of its write can take
+        // longer.
         if (ownWrites === undefined && this.options.redirect === 0) this.#invalidateCached(written);
       },
     };
@@ -221,7 +227,9 @@ export class Tracker {
     return undefined;
   }
 
-  /** As in Redis, the broadcast mode has one message for each prefix, and the default mode one for each key. */
+  /**
+   * As in Redis, the broadcast mode has one message for each prefix, and the default mode one for each key.
+   */
   #send(keys: readonly string[]): void {
     if (this.#isClosed || keys.length === 0) return;
     const messages = Map.groupBy(keys, (key) => (this.options.isBroadcast ? this.#prefixOf(key) : key));

@@ -1,4 +1,7 @@
-/** Which clients may have cached which keys. Names have one character for each byte. As in Redis, the database plays no part. */
+/**
+ * Which clients may have cached which keys. Names have one character for each byte. As in Redis, the database
+ * plays no part.
+ */
 export class TrackingTable<Client> {
   /** The length of all key names. */
   bytes = 0;

@@ -1,4 +1,6 @@
-/** Client-side caching: tells the tracking connections of this node when keys change anywhere in the cluster. */
+/**
+ * Client-side caching: tells the tracking connections of this node when keys change anywhere in the cluster.
+ */
 
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
@@ -102,7 +104,10 @@ export class Tracking implements TrackerHost {
       if ([...flushed].some((database) => this.#mayUse(tracker, database))) tracker.invalidateAll();
   }
 
-  /** A client in the default mode has read the key, and must drop it even if it has lost that permission since. */
+  /**
+   * A client in the default mode has read the key, and must drop it even if it has lost that permission
+   * since.
+   */
   #mayKnow(tracker: Tracker, { database, key }: NamedEvent): boolean {
     const { access } = this.#server;
     if (access.isOpen) return true;

@@ -1,13 +1,16 @@
 /**
- * Records which writes are applied although they follow the position of their primary. A range stands for any number of writes, so the size
- * of a mark does not depend on the size of a transaction.
+ * Records which writes are applied although they follow the position of their primary. A range stands for any
+ * number of writes, so the size of a mark does not depend on the size of a transaction.
  */
 import type { Unit } from "./units.ts";
 
 /** All writes of a primary to a database whose ids are between `lastId - span` and `lastId`. */
 export type AppliedRange = readonly [primary: number, database: number, lastId: number, span: number];
 
-/** The range of a unit; none for a unit of a snapshot. Only units of the kind `keys` overtake earlier ones, so the others cover those too. */
+/**
+ * The range of a unit; none for a unit of a snapshot. Only units of the kind `keys` overtake earlier ones, so
+ * the others cover those too.
+ */
 export function rangesOf({ kind, primary, database, writes }: Unit): AppliedRange[] {
   const lastId = writes.at(-1)!.id;
   if (lastId === undefined) return [];

@@ -1,4 +1,7 @@
-/** Applies units to the target. The result is that of their order, and each is atomic if the target's limits allow it. */
+/**
+ * Applies units to the target. The result is that of their order, and each is atomic if the target's limits
+ * allow it.
+ */
 import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { RdbError } from "../../../redis/rdb/value.ts";
@@ -89,7 +92,10 @@ export class Applier {
     for (const block of inBlocks(units, weightOfUnit)) await this.#applyBlock(database, block);
   }
 
-  /** If the target cannot take a block, this divides it between its units, then a unit between its writes, and then the value of a RESTORE, RENAME or COPY. */
+  /**
+   * If the target cannot take a block, this divides it between its units, then a unit between its writes, and
+   * then the value of a RESTORE, RENAME or COPY.
+   */
   async #applyBlock(database: Database, units: readonly Unit[], isDivided = false): Promise<void> {
     const error =
       !isDivided && units.some(({ isOversized }) => isOversized)
@@ -163,7 +169,10 @@ export class Applier {
     if (writes[0]!.id !== undefined) this.#job.progress.advance(writes.length);
   }
 
-  /** All earlier writes are applied, and no later one has begun. So an action that is interrupted before its record may be repeated. */
+  /**
+   * All earlier writes are applied, and no later one has begun. So an action that is interrupted before its
+   * record may be repeated.
+   */
   async #applySpecial(unit: Unit): Promise<void> {
     const target = this.#target;
     const [write] = unit.writes as [Write];
@@ -186,7 +195,9 @@ export class Applier {
     await this.#record(unit);
   }
 
-  /** Each primary of a Redis Cluster sends the same changes, so these must not fail if they are made already. */
+  /**
+   * Each primary of a Redis Cluster sends the same changes, so these must not fail if they are made already.
+   */
   async #changeFunctions({ writes: [write], database }: Unit): Promise<void> {
     const { args } = write!;
     const action = upper(args[1]);
@@ -204,8 +215,9 @@ export class Applier {
   }
 
   /**
-   * MOVE, COPY to another database, and a RENAME or COPY that the target refuses. The source propagates them only if they succeed. The write
-   * counts as applied with its last block, and the original key stays until then.
+   * MOVE, COPY to another database, and a RENAME or COPY that the target refuses. The source propagates them
+   * only if they succeed. The write counts as applied with its last block, and the original key stays until
+   * then.
    */
   async #transfer(unit: Unit): Promise<void> {
     const [write] = unit.writes as [Write];

@@ -25,7 +25,10 @@ export function* inBlocks<Item>(
   if (block.length > 0) yield block;
 }
 
-/** `origins` has the write of each command. Consecutive plain SETs become one MSET, which takes both sides far less time. */
+/**
+ * `origins` has the write of each command. Consecutive plain SETs become one MSET, which takes both sides far
+ * less time.
+ */
 export function commandsOf(
   writes: readonly Write[],
   database: Database,

@@ -1,4 +1,7 @@
-/** Converts the form in which a source propagates a command into commands that the target accepts, and that have the same effect later. */
+/**
+ * Converts the form in which a source propagates a command into commands that the target accepts, and that
+ * have the same effect later.
+ */
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
 import { upper, type Words, type Write, wordsOf } from "./units.ts";
@@ -19,8 +22,9 @@ const WHOLE_ARGUMENTS_MAX = 4000;
 const WHOLE_BYTES_MAX = 1024 * 1024;
 
 /**
- * `receivedMs`: when the command arrived. Redis 6.2 propagates lifetimes, which must not count from the moment at which a lagging copy
- * applies them. The number of commands depends only on `args`, because a later run must find the same ones.
+ * `receivedMs`: when the command arrived. Redis 6.2 propagates lifetimes, which must not count from the
+ * moment at which a lagging copy applies them. The number of commands depends only on `args`, because a later
+ * run must find the same ones.
  */
 export function formsOf(name: string, args: Words, receivedMs: number): readonly Words[] {
   const after = (time: Uint8Array, unitMs = 1): number =>
@@ -44,7 +48,8 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
       const deadlineMs = isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!);
       return [restoring(args[1]!, args[3]!, deadlineMs)];
     }
-    // A source propagates these only if they succeed. The new key may exist here, as a part that an interrupted run has copied.
+    // A source propagates these only if they succeed. The new key may exist here, as a part that an
+    // interrupted run has copied.
     case "RENAMENX":
       return [wordsOf("RENAME").concat(args.slice(1))];
     case "COPY":
@@ -64,8 +69,9 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
 }
 
 /**
- * Whether a result of `formsOf` may remove less than the source did. Redis 8.8 propagates `MINID ~` as `MINID =` with an id that, under
- * ACKED or DELREF, may lie below the removed entries. A client's own `MINID =` looks the same.
+ * Whether a result of `formsOf` may remove less than the source did. Redis 8.8 propagates `MINID ~` as `MINID
+ * =` with an id that, under ACKED or DELREF, may lie below the removed entries. A client's own `MINID =`
+ * looks the same.
  */
 export function mayTrimLess({ name, args }: Pick<Write, "name" | "args">): boolean {
   if (name !== "XADD" && name !== "XTRIM") return false;
@@ -87,8 +93,9 @@ function withFieldDeadline(args: Words, at: number): Words {
 }
 
 /**
- * A source replaces approximate trimming with its exact result, but keeps LIMIT, which a replica must ignore. KEEPREF is the default, and
- * the options of idempotent producers only decided whether the source added the entry.
+ * A source replaces approximate trimming with its exact result, but keeps LIMIT, which a replica must ignore.
+ * KEEPREF is the default, and the options of idempotent producers only decided whether the source added the
+ * entry.
  */
 function withPlainTrimming(args: Words): Words {
   const kept = args.slice(0, 2);
@@ -107,7 +114,10 @@ function withPlainTrimming(args: Words): Words {
   return kept;
 }
 
-/** One SET for each key, so that any number of keys fits. The source has checked NX and XX, and only its last expiry option counts. */
+/**
+ * One SET for each key, so that any number of keys fits. The source has checked NX and XX, and only its last
+ * expiry option counts.
+ */
 function singleSets(args: Words): readonly Words[] {
   const end = Math.min(args.length, 2 + 2 * Number(upper(args[1])));
   const expiry = args.slice(end).filter((word) => !["NX", "XX"].includes(upper(word)));

@@ -1,4 +1,7 @@
-/** Finds the keys of commands by the target's reply to COMMAND, so that the cluster's version decides which commands exist. */
+/**
+ * Finds the keys of commands by the target's reply to COMMAND, so that the cluster's version decides which
+ * commands exist.
+ */
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { findKeys, type KeySpec } from "../../../redis/key-specs.ts";
 import { upper, type Words } from "./units.ts";

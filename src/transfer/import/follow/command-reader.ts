@@ -1,4 +1,7 @@
-/** Reads the commands in the replication stream of a Redis server. The cost is linear in their length, however the bytes are divided. */
+/**
+ * Reads the commands in the replication stream of a Redis server. The cost is linear in their length, however
+ * the bytes are divided.
+ */
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import { concatBytes } from "../../../lib/bytes.ts";
 import { JobError } from "../../job.ts";
@@ -11,7 +14,10 @@ export interface StreamCommand {
   readonly end: number;
 }
 
-/** Far above the limit of a value, because the import leaves out published messages, and divides the payload of RESTORE. */
+/**
+ * Far above the limit of a value, because the import leaves out published messages, and divides the payload
+ * of RESTORE.
+ */
 export const ARGUMENT_BYTES_MAX = 64 * 1024 * 1024;
 const DIGITS_MAX = 10;
 const [STAR, DOLLAR, CR, LF, ZERO] = [0x2a, 0x24, 0x0d, 0x0a, 0x30];

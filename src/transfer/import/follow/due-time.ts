@@ -1,4 +1,7 @@
-/** Tells the writes of the source's clients from the deletions that the source sends when keys or fields expire. Both look alike in the stream. */
+/**
+ * Tells the writes of the source's clients from the deletions that the source sends when keys or fields
+ * expire. Both look alike in the stream.
+ */
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { settled } from "../../retries.ts";
 import { inBlocks } from "./blocks.ts";
@@ -9,8 +12,8 @@ const DELETIONS = ["DEL", "UNLINK", "HDEL"];
 const NO_DEADLINE = -1;
 
 /**
- * The time from which expiry alone explains all of these writes, by their deadlines in the copy. `Infinity`: it never does. The units must
- * not be applied yet.
+ * The time from which expiry alone explains all of these writes, by their deadlines in the copy. `Infinity`:
+ * it never does. The units must not be applied yet.
  */
 export async function dueTimeOf(units: readonly Unit[], target: Target): Promise<number> {
   if (units.some(({ writes }) => writes.some(({ name }) => !DELETIONS.includes(name))))

@@ -1,12 +1,15 @@
 /**
- * `flotilla import --follow`: attaches to Redis as a replica, loads its snapshot, and applies its stream of writes until the cut-over.
- * `docs/internals/decisions/following-redis.md` explains the design. For example, a client of the source sends `INCR n`:
+ * `flotilla import --follow`: attaches to Redis as a replica, loads its snapshot, and applies its stream of
+ * writes until the cut-over. `docs/internals/decisions/following-redis.md` explains the design. For example,
+ * a client of the source sends `INCR n`:
  *
  * 1. `RedisReplica` receives the command at offset 700, and appends it to its `Spool`.
- * 2. `Follower` takes it into the next round, which begins at offset 650. `UnitReader` makes it a unit with the id 700.
- * 3. `Applier` puts it into the lane of its shard, and `Target` sends `MULTI`, `IMPORTMARK n SET ...`, `INCR n`, `EXEC`. The new mark says
- *    that everything before 650 is applied, and so is 700.
- * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and skips 700.
+ * 2. `Follower` takes it into the next round, which begins at offset 650. `UnitReader` makes it a unit with
+ *    the id 700.
+ * 3. `Applier` puts it into the lane of its shard, and `Target` sends `MULTI`, `IMPORTMARK n SET ...`, `INCR
+ *    n`, `EXEC`. The new mark says that everything before 650 is applied, and so is 700.
+ * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
+ *    skips 700.
  */
 import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
@@ -43,7 +46,10 @@ const CAUGHT_UP_MS = 1000;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
 
-/** Resolves when the copy is complete. Once it has caught up, Ctrl-C completes it. Otherwise the job's signal ends the run. */
+/**
+ * Resolves when the copy is complete. Once it has caught up, Ctrl-C completes it. Otherwise the job's signal
+ * ends the run.
+ */
 export async function followRedis(
   outer: Job,
   client: Client,
@@ -178,7 +184,8 @@ class Run {
   }
 
   async #continue(source: Source, { state, applied }: Mark): Promise<void> {
-    // After a failover, the new primary may reach the position, and still lack writes that the copy has beyond it.
+    // After a failover, the new primary may reach the position, and still lack writes that the copy has
+    // beyond it.
     for (const [primary, { replicationId }] of state.positions.entries()) {
       const { id, forkOffset } = (await source.facts(primary)).replication;
       if (id !== replicationId && applied.some(([own, , lastId]) => own === primary && lastId >= forkOffset))

@@ -1,4 +1,7 @@
-/** Applies the streams of all primaries in rounds. A round begins when all writes of the previous one are applied. */
+/**
+ * Applies the streams of all primaries in rounds. A round begins when all writes of the previous one are
+ * applied.
+ */
 import { type Job, JobError, waited } from "../../job.ts";
 import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
@@ -26,7 +29,10 @@ const SAVE_EVERY_MS = 250;
 const SLOTS_EVERY_MS = 1000;
 /** The source counts as quiet if it takes no write for this long. */
 const QUIET_MS = 500;
-/** The clock of a replica may be behind that of the primary whose keys expire, and Redis 6.2 gives the copy later deadlines. */
+/**
+ * The clock of a replica may be behind that of the primary whose keys expire, and Redis 6.2 gives the copy
+ * later deadlines.
+ */
 const DEADLINE_ERROR_MS = 1000;
 
 export class Follower {
@@ -138,7 +144,10 @@ export class Follower {
     }));
   }
 
-  /** The marks of a round hold its start. Without this, the next run of an idle import would need a backlog that reaches so far. */
+  /**
+   * The marks of a round hold its start. Without this, the next run of an idle import would need a backlog
+   * that reaches so far.
+   */
   async #saveIfDue(): Promise<void> {
     const { job, target } = this.#parts;
     const positions = this.#positions();

@@ -8,10 +8,15 @@ import type { Database, Target } from "./target.ts";
 import { type Words, wordsOf } from "./units.ts";
 import { commandsOfValue, restoring } from "./value-commands.ts";
 
-/** Pages are sized for the average element, but the large ones may be neighbors. So the size of the key is multiplied by these in turn. */
+/**
+ * Pages are sized for the average element, but the large ones may be neighbors. So the size of the key is
+ * multiplied by these in turn.
+ */
 const SCALES = [1, 32, 1024, Number.POSITIVE_INFINITY];
 
-/** The commands that replace `to` with the value and deadline of `key`, and can be repeated. Throws `Refusal`. */
+/**
+ * The commands that replace `to` with the value and deadline of `key`, and can be repeated. Throws `Refusal`.
+ */
 export async function* piecesOfCopy(
   job: Job,
   target: Target,

@@ -1,4 +1,7 @@
-/** Divides the units of one database into lanes that have no key in common, and so can be applied at the same time. */
+/**
+ * Divides the units of one database into lanes that have no key in common, and so can be applied at the same
+ * time.
+ */
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Unit } from "./units.ts";
 
@@ -16,8 +19,9 @@ interface Component {
 }
 
 /**
- * Each lane keeps the order of its units. A shard has one lane. A unit that uses several shards goes into the lane of their group, or else into
- * the only lane that needs the coordinator. It takes with it the units that it shares keys with.
+ * Each lane keeps the order of its units. A shard has one lane. A unit that uses several shards goes into the
+ * lane of their group, or else into the only lane that needs the coordinator. It takes with it the units that
+ * it shares keys with.
  */
 export function lanesOf(units: readonly Unit[], { shardOf, groupOf }: Placement): Unit[][] {
   const components = units.map(({ writes }): Component => {

@@ -1,4 +1,7 @@
-/** Finds the commands and options of the source that the cluster lacks, by comparing the replies of both to COMMAND DOCS. */
+/**
+ * Finds the commands and options of the source that the cluster lacks, by comparing the replies of both to
+ * COMMAND DOCS.
+ */
 import type { Client } from "../../../client/cluster-client.ts";
 import { FlotillaError } from "../../../client/errors.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
@@ -10,7 +13,9 @@ import { parseRedisUrl } from "../redis/redis-url.ts";
 import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { Source } from "./source.ts";
 
-/** The cluster also lists commands that it always refuses, such as SWAPDB. Their summaries begin with this. */
+/**
+ * The cluster also lists commands that it always refuses, such as SWAPDB. Their summaries begin with this.
+ */
 const REFUSAL = "Returns an error";
 
 /** For a dry run. A failure is only a warning too, because the import itself does not need these commands. */
@@ -50,8 +55,8 @@ export async function warnOfMissingCommands(
 }
 
 /**
- * The options of a command that the source has and the cluster lacks; none if the source does not describe its commands. `docs`: the
- * cluster's reply to COMMAND DOCS.
+ * The options of a command that the source has and the cluster lacks; none if the source does not describe
+ * its commands. `docs`: the cluster's reply to COMMAND DOCS.
  */
 export async function missingOptions(link: RedisLink, name: string, docs: unknown): Promise<string[]> {
   const tokensOf = (reply: unknown): Set<string> =>
@@ -59,7 +64,9 @@ export async function missingOptions(link: RedisLink, name: string, docs: unknow
   return [...tokensOf(await link.call("COMMAND", "DOCS", name)).difference(tokensOf(docs))];
 }
 
-/** The names of the write commands that the server has run since its start or CONFIG RESETSTAT, in upper case. */
+/**
+ * The names of the write commands that the server has run since its start or CONFIG RESETSTAT, in upper case.
+ */
 async function writesInUse(link: RedisLink): Promise<string[]> {
   const statistics = textOf(link, accepted(link, "INFO", await link.call("INFO", "commandstats")));
   const names = Array.from(statistics.matchAll(/^cmdstat_(.+):calls=[1-9]/gm), ([, name]) =>

@@ -1,4 +1,7 @@
-/** A replica's side of Redis' replication protocol, for one primary. It receives the snapshot and the stream into temporary files. */
+/**
+ * A replica's side of Redis' replication protocol, for one primary. It receives the snapshot and the stream
+ * into temporary files.
+ */
 import type { FileHandle } from "../../../env/env.ts";
 import { concatBytes, equalBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
@@ -63,7 +66,10 @@ export class RedisReplica {
     });
   }
 
-  /** Without `from`, it asks for a snapshot. Throws `BacklogLost`. The replica ends with the job's signal, and must then be closed. */
+  /**
+   * Without `from`, it asks for a snapshot. Throws `BacklogLost`. The replica ends with the job's signal, and
+   * must then be closed.
+   */
   static async attach(deps: ReplicaDependencies, from: Origin | undefined): Promise<RedisReplica> {
     const { link, origin } = await synchronize(deps, from);
     return new RedisReplica(deps, link, origin, from === undefined);
@@ -86,7 +92,10 @@ export class RedisReplica {
     this.spool.close();
   }
 
-  /** A snapshot has a length, or else ends with a mark. After the mark, the primary waits for an acknowledgement. */
+  /**
+   * A snapshot has a length, or else ends with a mark. After the mark, the primary waits for an
+   * acknowledgement.
+   */
   async #receiveSnapshot(): Promise<FileHandle> {
     const link = this.#link;
     const header = await nextText(link);
@@ -174,7 +183,10 @@ export class RedisReplica {
     while (await waited(job, ACKNOWLEDGE_EVERY_MS, job.signal)) this.acknowledge();
   }
 
-  /** A primary that shuts down waits until each replica has acknowledged its exact offset, or has disconnected. */
+  /**
+   * A primary that shuts down waits until each replica has acknowledged its exact offset, or has
+   * disconnected.
+   */
   async #leaveAtShutdown(): Promise<void> {
     const { job, connect } = this.#deps;
     while (await waited(job, ACKNOWLEDGE_EVERY_MS, job.signal)) {
@@ -192,8 +204,9 @@ export class RedisReplica {
 }
 
 /**
- * FAILOVER promotes the first replica whose acknowledged offset equals that of the primary, so the import reports one byte less. WAIT still
- * succeeds, because it appends its request for acknowledgements to the stream. A new primary has the offset 0, and no stream has just one byte.
+ * FAILOVER promotes the first replica whose acknowledged offset equals that of the primary, so the import
+ * reports one byte less. WAIT still succeeds, because it appends its request for acknowledgements to the
+ * stream. A new primary has the offset 0, and no stream has just one byte.
  */
 function acknowledgementOf(offset: number): string[] {
   return ["REPLCONF", "ACK", `${Math.max(1, offset - 1)}`];
@@ -205,7 +218,8 @@ async function synchronize(
 ): Promise<{ link: RedisLink; origin: Origin }> {
   const link = await connect();
   try {
-    // A server that lacks one of these replies with an error, and goes on. But it would disconnect a user who may not acknowledge.
+    // A server that lacks one of these replies with an error, and goes on. But it would disconnect a user who
+    // may not acknowledge.
     const capabilities = await link.call("REPLCONF", "capa", "eof", "capa", "psync2");
     if (capabilities instanceof ErrorReply && /^(NOPERM|ERR unknown command)/.test(capabilities.text))
       throw refusalOf(link, capabilities.text);

@@ -1,4 +1,7 @@
-/** Loads the snapshot of a primary. Unlike a plain import, it keeps expired keys, because the stream may extend their deadlines. */
+/**
+ * Loads the snapshot of a primary. Unlike a plain import, it keeps expired keys, because the stream may
+ * extend their deadlines.
+ */
 import { DATABASES } from "../../../../protocol/databases.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { counted } from "../../../lib/counted.ts";
@@ -19,8 +22,8 @@ import { commandsOfValue, restoring } from "./value-commands.ts";
 const EMPTY_ZIPLIST_BYTES = 11;
 
 /**
- * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys out, but here a later write
- * would create a part of one, or derive a wrong value from it.
+ * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys
+ * out, but here a later write would create a part of one, or derive a wrong value from it.
  */
 export async function checkSnapshot(job: Job, file: ReadableFile, primary: string): Promise<void> {
   const checkpoint = checkpoints(job);
@@ -82,7 +85,10 @@ export async function loadSnapshot(job: Job, file: ReadableFile, applier: Applie
   return keys;
 }
 
-/** The database that is selected where the stream begins. A source that is itself a replica passes its stream on without a new SELECT. */
+/**
+ * The database that is selected where the stream begins. A source that is itself a replica passes its stream
+ * on without a new SELECT.
+ */
 export function streamDatabaseOf(file: ReadableFile): number {
   const source = new FileSource(file);
   readHeader(source);
@@ -117,7 +123,9 @@ function commandsOfKey({ key, value: found, deadlineMs }: RdbKey): Iterable<Word
   return commandsOfValue(key, () => (value.type === "string" ? value : openValue(found)), atMs);
 }
 
-/** A failed HINCRBYFLOAT of Redis 6.2 leaves an empty hash, which Redis skips too when it loads a snapshot. */
+/**
+ * A failed HINCRBYFLOAT of Redis 6.2 leaves an empty hash, which Redis skips too when it loads a snapshot.
+ */
 function isEmptyHash([type, length]: Uint8Array): boolean {
   return type === RDB_TYPE.hashZiplist && length === EMPTY_ZIPLIST_BYTES;
 }

@@ -19,8 +19,8 @@ const PIECE_BYTES = 64 * 1024;
 export const PIECE_MS = 20;
 
 /**
- * A queue of bytes in temporary files. A primary disconnects a replica for which it must buffer too much, so the import receives the stream
- * at full speed however far the copy lags.
+ * A queue of bytes in temporary files. A primary disconnects a replica for which it must buffer too much, so
+ * the import receives the stream at full speed however far the copy lags.
  */
 export class Spool {
   readonly #openFile: () => FileHandle;

@@ -1,6 +1,7 @@
 /**
- * The cluster that receives the copy. Every write goes into a MULTI block that begins with a compare-and-set of one shard's mark. So a block
- * can be repeated after a lost reply, and no block of an earlier run takes effect once this run has replaced the marks.
+ * The cluster that receives the copy. Every write goes into a MULTI block that begins with a compare-and-set
+ * of one shard's mark. So a block can be repeated after a lost reply, and no block of an earlier run takes
+ * effect once this run has replaced the marks.
  */
 
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
@@ -43,11 +44,17 @@ export interface Block {
   readonly key: Uint8Array;
   readonly commands: readonly Words[];
   readonly applied: readonly AppliedRange[];
-  /** The block is sent only once, and counts as refused if that fails. It may need more time than a request has, and its parts need less. */
+  /**
+   * The block is sent only once, and counts as refused if that fails. It may need more time than a request
+   * has, and its parts need less.
+   */
   readonly isDivisible?: boolean;
 }
 
-/** `replies` is missing if they were lost. A refused block has changed nothing; `at` is the index of the command that is at fault. */
+/**
+ * `replies` is missing if they were lost. A refused block has changed nothing; `at` is the index of the
+ * command that is at fault.
+ */
 export type Outcome =
   | { readonly kind: "applied"; readonly replies?: readonly BytesReply[] }
   | { readonly kind: "refused"; readonly error: string; readonly at?: number }
@@ -65,7 +72,10 @@ interface ShardMark {
 export const OVERSIZED = "the command or one of its values exceeds the size limit";
 
 const PATIENCE_MS = 5 * 60_000;
-/** While the cluster takes no writes, the import prints the reason at this interval. A failover is over sooner. */
+/**
+ * While the cluster takes no writes, the import prints the reason at this interval. A failover is over
+ * sooner.
+ */
 const SILENCE_MS_MAX = 10_000;
 const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "SET") as [
   Uint8Array,
@@ -78,7 +88,9 @@ const FAILED_COMMAND = /^ERR command (\d+) of the import failed: (.*)$/s;
 export class Target {
   /** What the next marks will say. */
   state: CopyState | undefined;
-  /** Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too. */
+  /**
+   * Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too.
+   */
   isReadOnly = false;
   readonly #job: Job;
   readonly #runner: RequestRunner;
@@ -203,7 +215,10 @@ export class Target {
     await this.#onEachShard((key) => this.require(this.#markOnly(key)));
   }
 
-  /** Deletes the marks, so that keys expire. That of shard 0 goes last, because it tells a later run that the copy is complete. */
+  /**
+   * Deletes the marks, so that keys expire. That of shard 0 goes last, because it tells a later run that the
+   * copy is complete.
+   */
   async release(): Promise<void> {
     const remove = async (key: Uint8Array, mark: ShardMark): Promise<void> => {
       if (mark.version !== "" && (await this.#swap(this.#markOnly(key), mark, undefined)).kind !== "applied")
@@ -261,7 +276,9 @@ export class Target {
     return settled(this.#default.shardKeys.map((key, shard) => work(key, this.#marks[shard]!)));
   }
 
-  /** Runs the block if the mark is the known one, and replaces the mark with `text`. `undefined` deletes it. */
+  /**
+   * Runs the block if the mark is the known one, and replaces the mark with `text`. `undefined` deletes it.
+   */
   async #swap(
     { database, key, commands, isDivisible }: Block,
     mark: ShardMark,
@@ -289,7 +306,10 @@ export class Target {
     return outcome;
   }
 
-  /** Gives the mark a new version, so that a block without a reply can no longer take effect. `overtaken`: that block may have come first. */
+  /**
+   * Gives the mark a new version, so that a block without a reply can no longer take effect. `overtaken`:
+   * that block may have come first.
+   */
   async #cancel(key: Uint8Array, mark: ShardMark, error: unknown): Promise<Outcome> {
     if (!(error instanceof FlotillaError && error.retryable)) throw error;
     const { text } = await this.#read(key);

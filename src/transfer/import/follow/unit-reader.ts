@@ -1,4 +1,7 @@
-/** Turns the replication stream of one primary into units. It follows SELECT and MULTI, and leaves out what changes no data. */
+/**
+ * Turns the replication stream of one primary into units. It follows SELECT and MULTI, and leaves out what
+ * changes no data.
+ */
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { JobError } from "../../job.ts";
 import { formsOf } from "./command-forms.ts";
@@ -14,8 +17,8 @@ export interface StreamPosition {
 }
 
 /**
- * The target's limit in bytes admits a transaction on half a million small keys. Such a transaction stalls the leaders for longer than a request
- * may take, so each attempt would time out.
+ * The target's limit in bytes admits a transaction on half a million small keys. Such a transaction stalls
+ * the leaders for longer than a request may take, so each attempt would time out.
  */
 export const ATOMIC_KEYS_MAX = 20_000;
 /** In the stream, whose encoding is longer than the one that the target's limit counts. */
@@ -52,7 +55,9 @@ export class UnitReader {
     this.#database = position.database;
   }
 
-  /** Returns the units that `bytes` complete, and keeps `bytes`. Throws `JobError` if they are not commands. */
+  /**
+   * Returns the units that `bytes` complete, and keeps `bytes`. Throws `JobError` if they are not commands.
+   */
   read(bytes: Uint8Array, receivedMs: number): Unit[] {
     const complete: Unit[] = [];
     this.#commands.push(bytes);
@@ -61,7 +66,8 @@ export class UnitReader {
       const isOversized =
         this.#keyCount > ATOMIC_KEYS_MAX ||
         (this.#isInTransaction && command.end - this.position.offset > ATOMIC_BYTES_MAX);
-      // An oversized transaction cannot stay atomic, so it need not stay in memory. Its remaining commands become units of their own.
+      // An oversized transaction cannot stay atomic, so it need not stay in memory. Its remaining commands
+      // become units of their own.
       if (this.#isInTransaction && !isOversized) continue;
       // Without an open unit nothing is divided here, so the rest may still be atomic.
       this.#isInTransaction &&= this.#openFrom === this.#units.length;

@@ -10,7 +10,10 @@ export interface Write {
   readonly name: string;
   readonly args: Words;
   readonly keys: Words;
-  /** An offset within the source's command, and so unique in its stream. `undefined`: no stream has the write, as in a snapshot. */
+  /**
+   * An offset within the source's command, and so unique in its stream. `undefined`: no stream has the write,
+   * as in a snapshot.
+   */
   readonly id: number | undefined;
 }
 
@@ -31,7 +34,9 @@ export interface Unit {
 
 /** The import applies about this weight of writes at a time. */
 export const ROUND_WEIGHT = 3 * 1024 * 1024;
-/** What an argument counts besides its bytes. It stands for its memory here, and for its work in the target. */
+/**
+ * What an argument counts besides its bytes. It stands for its memory here, and for its work in the target.
+ */
 const ARGUMENT_WEIGHT = 64;
 /** A byte of a payload takes the target this much more time than a byte of a string. */
 const PAYLOAD_WEIGHT = 8;

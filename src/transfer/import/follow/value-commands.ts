@@ -61,7 +61,9 @@ export function isRestoring(args: Words): boolean {
   return upper(args[0]) === "RESTORE" && upper(args[5]) === "REPLACE";
 }
 
-/** Has the effect of a result of `restoring`, whatever its payload expands to. Throws `RdbError` or `Refusal`. */
+/**
+ * Has the effect of a result of `restoring`, whatever its payload expands to. Throws `RdbError` or `Refusal`.
+ */
 export function* piecesOfRestore([, key, deadlineMs, payload]: Words): Generator<Words, void> {
   yield wordsOf("DEL", key!);
   const open = (): RdbValue => unpack({ type: "payload", payload: payload! });
@@ -91,7 +93,9 @@ export function* inPieces<Item>(
   if (count > 0) yield args;
 }
 
-/** The groups come first, because only RESTORE sets the times of consumers, or makes a deleted entry pending. */
+/**
+ * The groups come first, because only RESTORE sets the times of consumers, or makes a deleted entry pending.
+ */
 function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Words, void> {
   const { lastId, entriesAdded, maxDeletedId, groups } = stateOf(open());
   const { claimed, trimmed } = claimedEntries(groups, open);
@@ -149,8 +153,9 @@ function stateOf(stream: RdbStream): RdbStreamState {
 }
 
 /**
- * `claimed`: the ids of the pending entries that XCLAIM must add, because they are too many for RESTORE. `trimmed`: those of them that precede
- * the stream's first entry, in order. XCLAIM needs a placeholder for each.
+ * `claimed`: the ids of the pending entries that XCLAIM must add, because they are too many for RESTORE.
+ * `trimmed`: those of them that precede the stream's first entry, in order. XCLAIM needs a placeholder for
+ * each.
  */
 function claimedEntries(
   groups: readonly RdbGroup[],

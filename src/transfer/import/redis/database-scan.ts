@@ -91,7 +91,10 @@ function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
   throw link.unexpected();
 }
 
-/** The value, or the reason why it is left out. A payload has a known end, so even an unknown type affects only its key. */
+/**
+ * The value, or the reason why it is left out. A payload has a known end, so even an unknown type affects
+ * only its key.
+ */
 function valueOfPayload(payload: ByteSource): Value | string {
   const end = payload.remaining - FOOTER_BYTES;
   const isValkey = isOfValkey(payload.range(end, end + FOOTER_BYTES).bytes(FOOTER_BYTES));

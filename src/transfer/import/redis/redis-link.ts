@@ -1,4 +1,7 @@
-/** A connection to a Redis server in RESP2. The reader sets the pace, and a large string goes to a temporary file instead of memory. */
+/**
+ * A connection to a Redis server in RESP2. The reader sets the pace, and a large string goes to a temporary
+ * file instead of memory.
+ */
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { Connection, FileHandle, Transport } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";

@@ -20,7 +20,10 @@ export interface ServerFacts {
   readonly runId: string;
   /** The number of keys in each database that has any. */
   readonly keys: ReadonlyMap<number, number>;
-  /** `formerId` and `forkOffset`: the id before its last change, as in a failover, and how much of the stream the server had then. */
+  /**
+   * `formerId` and `forkOffset`: the id before its last change, as in a failover, and how much of the stream
+   * the server had then.
+   */
   readonly replication: {
     readonly id: string;
     readonly formerId: string;

@@ -17,8 +17,9 @@ export function isRedisUrl(location: string): boolean {
 }
 
 /**
- * The credentials end at the last `@`, so a password works with or without percent-encoding. As in redis-cli, credentials without a colon
- * are a password. Errors never quote the URL, because any part of a mistyped one may be the password.
+ * The credentials end at the last `@`, so a password works with or without percent-encoding. As in redis-cli,
+ * credentials without a colon are a password. Errors never quote the URL, because any part of a mistyped one
+ * may be the password.
  */
 export function parseRedisUrl(location: string): RedisUrl {
   const match =

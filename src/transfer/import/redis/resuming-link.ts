@@ -1,4 +1,6 @@
-/** A connection for reads that may be repeated. If it is lost, a new one sends the unanswered commands again. */
+/**
+ * A connection for reads that may be repeated. If it is lost, a new one sends the unanswered commands again.
+ */
 import { type Job, JobError, waited } from "../../job.ts";
 import { isUnreachable, type RedisCommand, type RedisLink, type RedisReply } from "./redis-link.ts";
 
@@ -61,7 +63,9 @@ export class ResumingLink {
   }
 }
 
-/** Repeats `open` for a while if the server is unreachable. Use it only for a server that has answered before. */
+/**
+ * Repeats `open` for a while if the server is unreachable. Use it only for a server that has answered before.
+ */
 export async function openPatiently<Result>(job: Job, open: () => Promise<Result>): Promise<Result> {
   const endMs = job.env.clock.nowMs() + PATIENCE_MS;
   for (;;) {

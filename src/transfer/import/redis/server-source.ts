@@ -1,6 +1,7 @@
 /**
- * The source for `redis://` and `rediss://`. It reads key by key, because managed services refuse SYNC, and because SYNC makes a server
- * fork and may overwrite its RDB file. So each key is read at one moment, but different keys at different moments.
+ * The source for `redis://` and `rediss://`. It reads key by key, because managed services refuse SYNC, and
+ * because SYNC makes a server fork and may overwrite its RDB file. So each key is read at one moment, but
+ * different keys at different moments.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
@@ -97,7 +98,8 @@ async function openDatabase(
     const link = await connect(server.address);
     try {
       const { runId, replication } = await factsOf(link);
-      // An address may lead to any replica of the surveyed data. But the cursor of SCAN is valid only for the process that has returned it.
+      // An address may lead to any replica of the surveyed data. But the cursor of SCAN is valid only for the
+      // process that has returned it.
       scannedId ??= replication.id === server.replication.id ? runId : server.runId;
       if (runId !== scannedId)
         throw new JobError(

@@ -20,7 +20,8 @@ export const BIT_SHAPES: readonly Shape[] = [
   ["BITOP", one("AND", "OR", "XOR"), key, several(key)],
   ["BITOP", word("NOT"), key, key],
   ["BITFIELD", key, several(field)],
-  // The first step changes the value. Otherwise a failing one may make it longer, which Redis hides from WATCH.
+  // The first step changes the value. Otherwise a failing one may make it longer, which Redis hides from
+  // WATCH.
   ["BITFIELD", key, word("INCRBY", "u8", "0", "1", "OVERFLOW", "FAIL"), several(field)],
   ["BITFIELD_RO", key, several(get)],
 ];

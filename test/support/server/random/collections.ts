@@ -1,4 +1,7 @@
-/** Random commands on collections. Their keys hold all types over time, and their elements are long and many enough to fill pages. */
+/**
+ * Random commands on collections. Their keys hold all types over time, and their elements are long and many
+ * enough to fill pages.
+ */
 import type { Random } from "../../../../src/lib/prng.ts";
 import { all, either, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 import { type Command, randomCommand } from "./pipeline.ts";
@@ -148,7 +151,10 @@ function genericShapes(type: string): readonly Shape[] {
 
 const CALL = "return redis.pcall(unpack(ARGV))";
 
-/** Returns a source of pipelines whose commands run alone, in MULTI or in a script. `type`: the argument of `keyOf` in the shapes. */
+/**
+ * Returns a source of pipelines whose commands run alone, in MULTI or in a script. `type`: the argument of
+ * `keyOf` in the shapes.
+ */
 export function collectionPipelines(
   type: string,
   shapes: readonly Shape[],

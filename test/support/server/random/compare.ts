@@ -37,8 +37,9 @@ function normalized(reply: string, words: readonly string[]): string {
 }
 
 /**
- * Sends random pipelines to a real redis-server and to ours, one after the other, and expects the same replies, byte for byte. `version`: that
- * of the protocol. `ourPorts`: one for each connection. With `events`, it expects the same keyspace notifications too.
+ * Sends random pipelines to a real redis-server and to ours, one after the other, and expects the same
+ * replies, byte for byte. `version`: that of the protocol. `ourPorts`: one for each connection. With
+ * `events`, it expects the same keyspace notifications too.
  */
 export async function compareWithRedis(
   random: Random,

@@ -22,7 +22,9 @@ export class EventPair implements Disposable {
     return pair;
   }
 
-  /** The events since the last call, sorted by key, because groups do not order their events among each other. */
+  /**
+   * The events since the last call, sorted by key, because groups do not order their events among each other.
+   */
   async take(): Promise<[theirs: string[], ours: string[]]> {
     const theirs: string[] = [];
     for (

@@ -1,9 +1,15 @@
-/** Random commands on the deadlines of hash fields. No deadline passes during a run, unless it has passed when it is set. */
+/**
+ * Random commands on the deadlines of hash fields. No deadline passes during a run, unless it has passed when
+ * it is set.
+ */
 import { element, HASH_SHAPES, keyOf, many } from "./collections.ts";
 import { all, either, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 
 const hash = keyOf("hash");
-/** Hashes whose deadlines are relative to the time, which differs between two servers. So only HTTL and HPTTL report them. */
+/**
+ * Hashes whose deadlines are relative to the time, which differs between two servers. So only HTTL and HPTTL
+ * report them.
+ */
 const leased = one("lease:0", "lease:1");
 const field = either(one("e0", "e1", "e2"), element);
 const condition = one("NX", "XX", "GT", "lt");
@@ -29,7 +35,10 @@ const atMillisecond = one(
   "70368744177664",
   "9223372036854775807",
 );
-/** Multiples of ten seconds with the same number of digits, hardly ever equal: GT and LT must not depend on the time between two commands. */
+/**
+ * Multiples of ten seconds with the same number of digits, hardly ever equal: GT and LT must not depend on
+ * the time between two commands.
+ */
 const period =
   (unit: number): Part =>
   (random) =>

@@ -1,4 +1,7 @@
-/** Random GEO commands. Positions gather around a few places, among them the edges of the map, at distances of many magnitudes. */
+/**
+ * Random GEO commands. Positions gather around a few places, among them the edges of the map, at distances of
+ * many magnitudes.
+ */
 import type { Random } from "../../../../src/lib/prng.ts";
 import { keyOf, many } from "./collections.ts";
 import { all, either, maybe, one, type Part, type Shape, several, word } from "./parts.ts";
@@ -28,7 +31,10 @@ const area = all(
   either(all(word("FROMMEMBER"), member), all(word("FROMLONLAT"), position)),
   either(all(word("BYRADIUS"), length, unit), all(word("BYBOX"), length, length, unit)),
 );
-/** Around one of the places, because Valkey misses members if the center of the vertices lies beyond its map. Some have edges that cross each other. */
+/**
+ * Around one of the places, because Valkey misses members if the center of the vertices lies beyond its map.
+ * Some have edges that cross each other.
+ */
 const polygon: Part = (random) => {
   const place = PLACES[random.below(PLACES.length)]!;
   const count = 3 + random.below(4);
@@ -43,7 +49,9 @@ const selection = all(
   maybe(word("COUNT"), one("1", "3", "50"), maybe(word("ANY"))),
 );
 const details = all(maybe(word("WITHDIST")), maybe(word("WITHCOORD")), maybe(word("WITHHASH")));
-/** The last digit of a stored distance depends on the C library, so those go to a key that is only counted. */
+/**
+ * The last digit of a stored distance depends on the C library, so those go to a key that is only counted.
+ */
 const store = either(all(word("STORE"), geo), word("STOREDIST", "distances"));
 
 export const GEO_SHAPES: readonly Shape[] = [

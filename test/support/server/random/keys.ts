@@ -1,4 +1,7 @@
-/** Commands on any keys. Without those whose replies depend on the time, or on an order that Redis leaves open. */
+/**
+ * Commands on any keys. Without those whose replies depend on the time, or on an order that Redis leaves
+ * open.
+ */
 import { all, either, key, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 
 const condition = one("NX", "XX", "GT", "LT");
@@ -7,7 +10,9 @@ const atMillisecond = one("4000000000123", "4000000000999", "4000000000123", "1"
 
 /** Keys whose expiry is relative to the time, which differs between two servers. So nothing returns it. */
 const leased = one("{t}lease:1", "{t}lease:2");
-/** Multiples of ten seconds, hardly ever the same: GT and LT must not depend on the time between two commands. */
+/**
+ * Multiples of ten seconds, hardly ever the same: GT and LT must not depend on the time between two commands.
+ */
 const period =
   (unit: number): Part =>
   (random) => [random.below(10) === 0 ? "-1" : String((10 + random.below(100_000)) * 10 * unit)];

@@ -1,4 +1,7 @@
-/** Scripts whose results depend on nothing but Lua and its libraries. KEYS[1] is `k`, and ARGV is `v` and `12`. */
+/**
+ * Scripts whose results depend on nothing but Lua and its libraries. KEYS[1] is `k`, and ARGV is `v` and
+ * `12`.
+ */
 export const LIBRARY_SCRIPTS: readonly string[] = [
   "return tostring(1e100)",
   "return tostring(0.1)",

@@ -12,7 +12,10 @@ if (!hasRedis72) console.log("redis-server 7.2 is not on PATH: collections are n
 
 type Pipelines = (random: Random) => readonly Command[];
 
-/** Compares the replies to random pipelines with those of Redis 7.2, on 64 shards in one group and in eight. `RUNS` sets their number. */
+/**
+ * Compares the replies to random pipelines with those of Redis 7.2, on 64 shards in one group and in eight.
+ * `RUNS` sets their number.
+ */
 export function describeLikeRedis(subject: string, next: Pipelines): void {
   describe.skipIf(!hasRedis72)(`random commands on ${subject} have Redis' replies`, () =>
     testAgainst("redis-server", subject, next, false),

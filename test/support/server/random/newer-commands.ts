@@ -92,7 +92,10 @@ function hasOneReply(command: Command): boolean {
   return !hasBadDigest || !command.includes("GET");
 }
 
-/** Unlike Redis, Valkey refuses any second condition. It also has its own errors in scripts, and its own event for a past deadline. */
+/**
+ * Unlike Redis, Valkey refuses any second condition. It also has its own errors in scripts, and its own event
+ * for a past deadline.
+ */
 function isSameInValkey(command: Command): boolean {
   if (command[0] === "EVAL") return command[3] === "DELIFEQ" && command.length === 6;
   return command[0] !== "EXPIREAT" && command.filter((word) => /^(ifeq|nx)$/i.test(word)).length < 2;
@@ -107,7 +110,10 @@ function pipelinesWithoutMistakes(shapes: readonly Shape[]): (random: Random) =>
   };
 }
 
-/** Without BITCOUNT, which checks its key before its arguments in Redis 7.2 and in Flotilla, but not in later versions. */
+/**
+ * Without BITCOUNT, which checks its key before its arguments in Redis 7.2 and in Flotilla, but not in later
+ * versions.
+ */
 function newerPipelines(
   type: string,
   shapes: readonly Shape[],

@@ -1,4 +1,7 @@
-/** Random Redis commands whose replies depend on nothing but the commands before them: no times, no order of keys. */
+/**
+ * Random Redis commands whose replies depend on nothing but the commands before them: no times, no order of
+ * keys.
+ */
 import type { Random } from "../../../../src/lib/prng.ts";
 import { BIT_SHAPES } from "./bits.ts";
 import { CONNECTION_SHAPES, OUTSIDE_SHAPES } from "./connection.ts";
@@ -24,7 +27,10 @@ const FAMILIES = [
 ];
 
 const ODD = ["", "x", "-1", "0", " 1", "+1", "01", "1.5", "99999999999999999999", "\0", "NX", "GET"];
-/** Redis reads almost anything as a cursor, and returns keys in an order of its own. A mistake could make the others block or pick at random. */
+/**
+ * Redis reads almost anything as a cursor, and returns keys in an order of its own. A mistake could make the
+ * others block or pick at random.
+ */
 const WITHOUT_MISTAKES = /^([HSZ]?SCAN|KEYS|B[LRZ].*|XREAD.*|SPOP|.RAND.*)$/;
 
 export function randomCommand(random: Random, family = FAMILIES[random.below(FAMILIES.length)]!): Command {

@@ -73,7 +73,10 @@ export const COUNT_SHAPES: readonly Shape[] = [
   ["ZRANGE", zset, word("0", "-1", "WITHSCORES")],
 ];
 
-/** Ids grow as the test runs, and commands name recent ones. `policies`: the options that XDELEX and XACKDEL get. */
+/**
+ * Ids grow as the test runs, and commands name recent ones. `policies`: the options that XDELEX and XACKDEL
+ * get.
+ */
 export function referenceShapes(policies = ["KEEPREF", "DELREF", "ACKED", "acked"]): readonly Shape[] {
   let time = 1;
   const stream = one("stream:0", "stream:0", "stream:0", "stream:0", "stream:1", "any:1");

@@ -1,6 +1,8 @@
 const CR = 0x0d;
 
-/** The end of the reply that begins at `at`, of any type in RESP2 or RESP3; `undefined`: it is not complete. */
+/**
+ * The end of the reply that begins at `at`, of any type in RESP2 or RESP3; `undefined`: it is not complete.
+ */
 export function endOfReply(bytes: Buffer, at: number): number | undefined {
   const line = bytes.indexOf(CR, at);
   if (line < 0 || line + 2 > bytes.length) return undefined;

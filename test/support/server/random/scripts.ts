@@ -46,7 +46,10 @@ export const SCRIPT_SHAPES: readonly Shape[] = [
   ["EVALSHA_RO", sha, word("1"), key, value],
 ];
 
-/** All scripts are loaded before. Ours also remembers those of transactions that did nothing, so nothing forgets them meanwhile. */
+/**
+ * All scripts are loaded before. Ours also remembers those of transactions that did nothing, so nothing
+ * forgets them meanwhile.
+ */
 export const SCRIPT_CACHE_SHAPES: readonly Shape[] = [
   ["SCRIPT", word("LOAD"), script],
   ["SCRIPT", word("EXISTS"), sha, sha],

@@ -18,7 +18,8 @@ const store = maybe(word("STORE"), one("sorted", "sorted", "sort:1"));
 const numeric = all(maybe(word("BY"), one("w:*", "h:*->f", "none:*")), limit, direction, gets);
 
 /** Redis leaves the order of equal weights with ALPHA, and that of an unsorted set, unspecified. A script keeps mistakes from exposing it.
- * It declares no key, because otherwise a pipeline would not keep its order on the keys that the patterns name. */
+ * It declares no key, because otherwise a pipeline would not keep its order on the keys that the patterns
+ * name. */
 const fixed = (...options: readonly string[]): Part =>
   word(`return redis.pcall('sort', ARGV[1], '${options.join("', '")}', unpack(ARGV, 2))`, "0");
 

@@ -3,7 +3,10 @@ import { count, element, index, keyOf, many, timeout } from "./collections.ts";
 import { all, either, maybe, one, type Part, type Shape, several, word } from "./parts.ts";
 
 const zset = keyOf("zset");
-/** Redis keeps -0 in large sorted sets, and sometimes prints another 17th digit for the same double. Sums of these scores avoid both. */
+/**
+ * Redis keeps -0 in large sorted sets, and sometimes prints another 17th digit for the same double. Sums of
+ * these scores avoid both.
+ */
 const score = either(
   (random) => [String(random.below(40) - 20)],
   (random) => [String((random.below(4000) - 2000) / 8)],
@@ -83,7 +86,9 @@ export const SORTED_SET_SHAPES: readonly Shape[] = [
 const lex = keyOf("lex");
 const memberBound = either(one("-", "+"), (random) => [`${"[("[random.below(2)]}${element(random)[0]}`]);
 const members = all(memberBound, memberBound);
-/** The mistakes of random commands can change a score, after which Redis' ranges of members are unspecified. */
+/**
+ * The mistakes of random commands can change a score, after which Redis' ranges of members are unspecified.
+ */
 const ADD_WITH_EQUAL_SCORES = "for i = 1, #ARGV do redis.call('zadd', KEYS[1], 1.5, ARGV[i]) end";
 
 export const LEX_SHAPES: readonly Shape[] = [

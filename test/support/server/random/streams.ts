@@ -1,4 +1,7 @@
-/** Random commands on streams. Their replies are deterministic, except for the times that `withoutTimes` hides. */
+/**
+ * Random commands on streams. Their replies are deterministic, except for the times that `withoutTimes`
+ * hides.
+ */
 import type { Random } from "../../../../src/lib/prng.ts";
 import { collectionPipelines, count, element, keyOf, many } from "./collections.ts";
 import { all, either, maybe, one, type Part, several, value, word } from "./parts.ts";
