@@ -319,14 +319,43 @@ test.each([1, 4])(
       ["RPUSH", "in:new:list:large", "after"],
       ["DEL", "in:new:list:large"],
     ]);
+    for (const name of ["in:large", `in:{a}${"x".repeat(300)}`]) {
+      const staging = stagingName(utf8(name));
+      await write([
+        ["RPUSH", staging, "part"],
+        ["DEL", staging],
+      ]);
+    }
     const untilMs = await moment();
-    await write([["DEL", "in:later"]]);
+    await write([
+      ["DEL", "in:later"],
+      ["SET", "in:old:string:0", "again"],
+      ["SET", "in:never deleted", "x"],
+    ]);
+    Object.assign(mistaken, await stateOf(client, "in:"));
     await untilCurrent(store);
     const options = { prefix: utf8("in:"), sinceMs, isOnlyMissing: true };
-    await restored(store, client, { ...options, untilMs });
+    expect(await restored(store, client, { ...options, untilMs })).toMatchObject({
+      kept: 1,
+      keptKeys: [utf8("in:old:string:0")],
+    });
     expect(await stateOf(client, "in:")).toEqual(mistaken);
-    expect(await restored(store, client, options)).toMatchObject({ written: 1 });
+    expect(await restored(store, client, options)).toMatchObject({
+      written: 1,
+      kept: Object.keys(mistaken).length - 1,
+    });
     expect(await stateOf(client, "in:")).toEqual({ ...mistaken, "in:later": later });
+    const since = ["--only-missing", "--since", new Date(sinceMs).toISOString(), "--yes"];
+    const again = (prefix: string) =>
+      cli(node.addresses, "restore", store.location, "--prefix", prefix, ...since);
+    expect(await again("in:")).toMatchObject({
+      code: 0,
+      output: expect.stringContaining("no key is missing"),
+    });
+    expect(await again("in:never")).toMatchObject({
+      code: 1,
+      output: expect.stringContaining("no keys to restore"),
+    });
 
     await write([["HSET", "in:new:hash:large", "last", "1"]]);
     const flushed = await stateOf(client, "in:");

@@ -50,6 +50,10 @@ export class DeletedValues {
     this.#notified = undefined;
   }
 
+  has(name: Uint8Array): boolean {
+    return this.#saved.get(name) !== undefined;
+  }
+
   /** Writes the deleted values of the shard with this prefix back into `values`. */
   undelete(shard: Uint8Array): void {
     for (const [key, { value, expiresAt, isCollection }] of this.#saved.entries(shard))
@@ -57,6 +61,6 @@ export class DeletedValues {
   }
 
   #save(name: Uint8Array, { value, expiresAt, isCollection }: ScratchEntry): void {
-    if (this.#saved.get(name) === undefined) this.#saved.put(name, value, expiresAt, isCollection);
+    if (!this.has(name)) this.#saved.put(name, value, expiresAt, isCollection);
   }
 }

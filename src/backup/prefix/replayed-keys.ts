@@ -82,6 +82,10 @@ export class ReplayedKeys {
     return this.#values.entries(valueName(shard, NO_BYTES));
   }
 
+  wasDeleted(shard: ShardId, key: Uint8Array): boolean {
+    return this.#selection.deleted !== undefined && this.#deleted.has(valueName(shard, key));
+  }
+
   page(shard: ShardId, id: number, page: number): Uint8Array {
     return (this.#pages.get(pageName(shard, id, page)) ?? this.#refuse()).value;
   }

@@ -53,6 +53,8 @@ export interface Preview {
   readonly create: number;
   readonly replace: number;
   readonly kept: number;
+  /** With `sinceMs`, the first kept keys. Only deleted keys that exist again count as kept then. */
+  readonly keptKeys: readonly Uint8Array[];
   /** Among the keys to replace. */
   readonly differences: Differences;
   readonly eviction: Eviction | undefined;
@@ -66,6 +68,8 @@ export interface PrefixResult extends Preview {
   readonly written: number | undefined;
 }
 
+const LISTED_KEYS_MAX = 1000;
+
 type Keys = () => Iterable<Iterable<KeyItem>> | AsyncIterable<Iterable<KeyItem>>;
 type Import = (isDryRun: boolean, tally: ImportTally) => Promise<void>;
 
@@ -77,22 +81,36 @@ export async function restorePrefix(
   options: PrefixOptions,
 ): Promise<PrefixResult> {
   using file = new ScratchFile();
-  const { preview, run } = await prepare(source, client, job, options, file).catch((cause: unknown) => {
-    throw withoutEffect(withScratchAdvice(cause));
-  });
+  const { preview, run, items } = await prepare(source, client, job, options, file).catch(
+    (cause: unknown) => {
+      throw withoutEffect(withScratchAdvice(cause));
+    },
+  );
   job.progress.end();
   const total = preview.create + preview.replace;
   if (total === 0 || !(await options.confirm(preview))) return { ...preview, written: undefined };
-  const tally = new ImportTally(job);
-  job.progress.begin("restoring", "keys", total + preview.kept + preview.expired);
+  const recreated = new RecreatedKeys();
+  const tally = new ImportTally(job, recreated.add);
+  job.progress.begin("restoring", "keys", items);
   await run(false, tally).catch((cause: unknown) => {
     job.warn(
       `at least ${counted(tally.written, "key")} of ${total} had been restored when the command stopped`,
     );
     throw withScratchAdvice(cause);
   });
-  const { existing: kept, expired, refusals, written } = tally;
-  return { ...preview, kept, expired, refusals, written };
+  const { existing, expired, refusals, written } = tally;
+  const kept = options.sinceMs === undefined ? existing : recreated.count;
+  return { ...preview, kept, keptKeys: recreated.listed, expired, refusals, written };
+}
+
+/** The deleted keys that exist again. They lack their earlier content, unless a restore has created them. */
+class RecreatedKeys {
+  count = 0;
+  readonly listed: Uint8Array[] = [];
+
+  readonly add = ({ key, wasDeleted }: KeyItem, isMissing: boolean): void => {
+    if (wasDeleted && !isMissing && this.count++ < LISTED_KEYS_MAX) this.listed.push(key);
+  };
 }
 
 /** Everything that comes before the first write. */
@@ -102,7 +120,7 @@ async function prepare(
   job: Job,
   { keyspace: name, prefix, untilMs: wantedMs, sinceMs, isOnlyMissing = false }: PrefixOptions,
   file: ScratchFile,
-): Promise<{ readonly preview: Preview; readonly run: Import }> {
+): Promise<{ readonly preview: Preview; readonly run: Import; readonly items: number }> {
   const verified = await findVerified(job, source, sinceMs ?? wantedMs, async () => {});
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
@@ -148,11 +166,17 @@ async function prepare(
     return importItems(job, client, itemPagesOf(job, saved, keys), settings, tally);
   };
   const growth = new Growth();
-  const tally = new ImportTally(job, growth.add);
+  const recreated = new RecreatedKeys();
+  const tally = new ImportTally(job, (item, isMissing) => {
+    growth.add(item, isMissing);
+    recreated.add(item, isMissing);
+  });
   job.progress.begin("comparing", "keys");
   await run(true, tally);
   const { written: create, existing, expired, refusals } = tally;
-  const [replace, kept] = isOnlyMissing ? [0, existing] : [existing, 0];
+  const [replace, kept] = isOnlyMissing
+    ? [0, deleted === undefined ? existing : recreated.count]
+    : [existing, 0];
   let differences = NO_DIFFERENCES;
   if (replace > 0) {
     job.progress.begin("reading existing keys", "keys");
@@ -165,8 +189,9 @@ async function prepare(
       "KEYSPACE_FULL",
       `--only-missing must leave existing keys alone, but ${evictionText(name, eviction)}`,
     );
-  const counts = { create, replace, kept, differences, eviction, expired };
-  return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run };
+  const counts = { create, replace, kept, keptKeys: recreated.listed, differences, eviction, expired };
+  const items = create + existing + expired;
+  return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run, items };
 }
 
 /** `undefined`: the default keyspace. */

@@ -1,4 +1,5 @@
 /** Turns the keys of a backup into items for the importer. */
+
 import type { ShardId } from "../../../protocol/ids.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { newBuffer } from "../../data/buffer-pool.ts";
@@ -11,6 +12,7 @@ import { decodeRecord } from "../../leaderless/core/record-format.ts";
 import { liveValueOf } from "../../leaderless/read-results.ts";
 import { startsWith } from "../../lib/bytes.ts";
 import { loadValue } from "../../redis/rdb/stored-value.ts";
+import { isStagingName } from "../../transfer/import/staging-key.ts";
 import type { KeyItem } from "../../transfer/items.ts";
 import type { Job } from "../../transfer/job.ts";
 import type { Backup } from "../format/backups.ts";
@@ -29,7 +31,8 @@ export function* replayedItems(
   for (const group of manifest.groups) {
     for (const shard of shardsIn(group.shards)) {
       for (const [key, entry] of keys.entries(shard)) {
-        if (hasExpired(endOf(entry), atMs)) continue;
+        // A staging key holds a part of a collection that an import or an earlier restore was writing.
+        if (hasExpired(endOf(entry), atMs) || (entry.isCollection && isStagingName(key))) continue;
         const wallMs = clock.wallMs();
         // The original's log is ahead of the wall clock after its clock was set back.
         const nowMs = deadlineInLog(wallMs, group.clockMs, group.wallMs);
@@ -41,7 +44,8 @@ export function* replayedItems(
         const expiresAtMs =
           entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
         const storedBytes = key.length + storedBytesOf(entry);
-        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes };
+        const wasDeleted = keys.wasDeleted(shard, key);
+        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes, wasDeleted };
       }
     }
   }

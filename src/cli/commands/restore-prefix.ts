@@ -59,14 +59,16 @@ export function planPrefixRestore(
       const result = await withLimitWarnings(job, client, () =>
         restorePrefix(store, client, job, { keyspace, prefix, sinceMs, untilMs, isOnlyMissing, confirm }),
       );
-      const { backup, create, replace, kept, differences, expired, written, refusals } = result;
+      const { backup, create, replace, kept, keptKeys, differences, expired, written, refusals } = result;
       const hasKeys = create + replace > 0;
       let outcome = job.ask === undefined ? "nothing was changed: that takes --yes" : "nothing was changed";
       if (written !== undefined) outcome = `restored ${counted(written, "key")}`;
       else if (!hasKeys) outcome = `${subject(result)}: ${reasonForNoKeys(result)}`;
       else if (isDryRun) outcome = plan(result).join("\n");
-      const ok = hasKeys && (isDryRun || written !== undefined) && refusals.count === 0;
-      return textReply(ok, [outcome, ...notesOn(result, prefix)].join("\n"), {
+      const isDone = hasKeys ? isDryRun || written !== undefined : keptKeys.length > 0;
+      const ok = isDone && refusals.count === 0;
+      const listed = hasKeys && isDone ? recreatedLines(result) : [];
+      return textReply(ok, [...listed, outcome, ...notesOn(result, prefix)].join("\n"), {
         backup,
         until: formatTime(result.untilMs),
         keyspace,
@@ -76,6 +78,7 @@ export function planPrefixRestore(
         different: differences.count,
         differentKeys: differences.sample.map(bytesAsJson),
         kept,
+        keptKeys: keptKeys.map(bytesAsJson),
         written: written ?? 0,
         expired,
         skipped: refusals.count,
@@ -97,16 +100,28 @@ function differenceLines({ replace, differences: { count, sample } }: Preview): 
   ];
 }
 
+function recreatedLines({ kept, keptKeys }: Preview): string[] {
+  if (keptKeys.length === 0) return [];
+  return [
+    ...keptKeys.map((key) => `  ${quote(key)}`),
+    ...(kept > keptKeys.length ? [`  and ${kept - keptKeys.length} more`] : []),
+    `left alone: ${counted(kept, "deleted key")}, listed above, which a client or an earlier restore has created again`,
+  ];
+}
+
 function reasonForNoKeys({ kept, refusals }: Preview): string {
   if (refusals.count > 0) return "no key can be restored, for the reasons above";
   return kept > 0 ? `no key is missing; the cluster has all ${kept}` : "no keys to restore";
 }
 
-function notesOn({ create, replace, expired, refusals }: PrefixResult, prefix: Uint8Array): string[] {
+function notesOn(
+  { create, replace, keptKeys, expired, refusals }: PrefixResult,
+  prefix: Uint8Array,
+): string[] {
   const notes: string[] = [];
   if (expired > 0) notes.push(`left out ${counted(expired, "key")} whose deadline has passed`);
   if (refusals.count > 0) notes.push(`skipped ${counted(refusals.count, "item")} that cannot be restored`);
-  if (notes.length === 0 && create + replace === 0)
+  if (notes.length === 0 && create + replace + keptKeys.length === 0)
     notes.push(
       prefix.at(-1) === STAR
         ? "a prefix is not a pattern; leave out the *"

@@ -178,3 +178,8 @@ export function stagingName(key: Uint8Array): Uint8Array {
   for (let n = 0; slotOf(name) !== slot; n++) name = concatBytes([base, utf8(`:${n}`)]);
   return name;
 }
+
+/** Whether a key has the form of a result of `stagingName`. */
+export function isStagingName(key: Uint8Array): boolean {
+  return /^(.*):importing:[0-9a-z]{8,13}(\{\1\}|:\d+)$/s.test(nameOfBytes(key));
+}
