@@ -29,7 +29,10 @@ const TRUE = 0xf5;
 const NIL = 0xf6;
 const BREAK = 0xff;
 
-/** Such text is in every log entry, and a loop converts it faster than a native call. */
+/**
+ * ASCII text up to this length is converted in a loop, which is faster than a native call. Short text occurs
+ * in every log entry.
+ */
 const SHORT_TEXT_MAX = 16;
 const SHORT_ASCII = new RegExp(`^[ -~]{0,${SHORT_TEXT_MAX}}$`);
 
@@ -82,14 +85,14 @@ export class ByteWriter {
     this.#length += 4;
   }
 
-  /** Copies `bytes` as they are. */
+  /** Appends a copy of `bytes`, without a CBOR header. */
   append(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
-  /** Like `append`, without a view of the range. */
+  /** Appends a copy of `bytes[start, end)`, without allocating a view of that range. */
   appendRange(bytes: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start);
     copyBytes(this.#bytes, this.#length, bytes, start, end);
@@ -187,7 +190,10 @@ export class ByteWriter {
     return crc32(this.#bytes, start, end);
   }
 
-  /** A copy of the written bytes, owned by the caller; or `known`, if it has the same bytes. */
+  /**
+   * Returns a copy of the written bytes, which the caller owns. If `known` has the same bytes, returns
+   * `known` instead, to save the allocation.
+   */
   copy(known?: Uint8Array): Uint8Array {
     const length = this.#length;
     if (known === undefined || known.length !== length) return this.#bytes.slice(0, length);
@@ -202,7 +208,7 @@ export class ByteWriter {
     this.#length = length;
   }
 
-  /** Removes all bytes, and gives back a buffer that has grown. */
+  /** Removes all bytes. If the writer has taken a larger buffer from the shared pool, it gives that back. */
   reset(): void {
     this.#length = 0;
     if (this.#bytes === this.#ownBytes) return;
@@ -243,7 +249,8 @@ export class ByteWriter {
 
   #grow(needed: number): void {
     this.#beforeGrowth?.(needed);
-    // Something short always follows a long value, and must not cost another copy of it.
+    // A long value is always followed by a few more bytes. The slack holds them, so that the buffer need not
+    // grow and copy the value again.
     const larger = takeBuffer(Math.max(needed + SLACK_BYTES, this.#bytes.length * 2, LARGE_BUFFER_BYTES));
     larger.set(this.#bytes.subarray(0, this.#length));
     if (this.#bytes !== this.#ownBytes) giveBuffer(this.#bytes);
@@ -273,7 +280,7 @@ export class CborReader {
     this.#end = end;
   }
 
-  /** Starts again with other bytes. */
+  /** Reuses this reader for `buffer[start, end)`. */
   reset(buffer: Uint8Array, start = 0, end: number = buffer.length): void {
     this.#buffer = buffer;
     this.#start = start;
@@ -291,7 +298,10 @@ export class CborReader {
     return this.#end - this.#at;
   }
 
-  /** The number of items of the array that begins here; -1: the length is indefinite (see `atBreak`). */
+  /**
+   * Reads the header of an array, and returns the number of items. Returns -1 for an array of indefinite
+   * length, whose end `atBreak` detects.
+   */
   arrayHeader(): number {
     const at = this.#at;
     if (at < this.#end && this.#buffer[at] === INDEFINITE_ARRAY) {
@@ -299,13 +309,15 @@ export class CborReader {
       return -1;
     }
     const count = this.#head(ARRAY, "an array");
-    // An item has at least one byte. So a caller can't be made to allocate more items than bytes were
-    // received.
+    // Each item takes at least one byte. Refusing a larger count keeps malformed input from making the caller
+    // allocate a huge array.
     if (count > this.#end - this.#at) this.#fail(at, `an array of ${count} items in ${this.remaining} bytes`);
     return count;
   }
 
-  /** Whether an array of indefinite length ends here. If so, its end is read. */
+  /**
+   * Consumes the end marker of an array of indefinite length if it comes next, and returns whether it did.
+   */
   atBreak(): boolean {
     if (this.#at >= this.#end) this.#fail(this.#at, "the end of the input inside of an array");
     if (this.#buffer[this.#at] !== BREAK) return false;
@@ -324,7 +336,7 @@ export class CborReader {
     const initial = at < this.#end ? this.#buffer[at]! : BREAK;
     const negative = (initial & 0xe0) === NEGATIVE;
     let magnitude: bigint;
-    // `#head` refuses integers above 2^53 - 1, so the longest form is read here.
+    // `#head` refuses integers above 2^53 - 1, so an 8-byte integer is read here instead.
     if ((initial & 0xdf) === (UINT | 27)) {
       if (this.#end - at < 9) this.#truncated(at, "an integer");
       magnitude = (BigInt(this.#u32(at + 1)) << 32n) | BigInt(this.#u32(at + 5));
@@ -350,14 +362,14 @@ export class CborReader {
     return this.takeNil() ? undefined : this.bytes();
   }
 
-  /** Whether the next item is null. If so, it is read. */
+  /** Consumes the next item if it is null, and returns whether it was. */
   takeNil(): boolean {
     if (this.#at >= this.#end || this.#buffer[this.#at] !== NIL) return false;
     this.#at++;
     return true;
   }
 
-  /** Whether the next item is `true`. If so, it is read. */
+  /** Consumes the next item if it is `true`, and returns whether it was. */
   takeTrue(): boolean {
     if (this.#at >= this.#end || this.#buffer[this.#at] !== TRUE) return false;
     this.#at++;
@@ -415,7 +427,9 @@ export class CborReader {
     return partOf(this.#buffer, from, from + length);
   }
 
-  /** The number in the head of an item of type `major`. */
+  /**
+   * Reads the head of an item of the CBOR major type `major`, and returns its argument: a value or a length.
+   */
   #head(major: number, wanted: string): number {
     const at = this.#at;
     if (at >= this.#end) this.#truncated(at, wanted);

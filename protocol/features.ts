@@ -1,10 +1,10 @@
 /**
  * Feature levels: what all nodes of a cluster understand.
  *
- * While a cluster is upgraded node by node, old and new versions work together. A log command, a message
- * between nodes or a file format that is new must wait until no old version can meet it. So each such feature
- * belongs to a level, and the cluster has a level in the facts of its system group, which rises when every
- * member supports the next one. It never falls.
+ * While a cluster is upgraded node by node, old and new versions work together. A new log command, message
+ * between nodes or file format must not be used while an old version could encounter it. So each new feature
+ * belongs to a level. The system group stores the cluster's level, and raises it when every member supports
+ * the next level. The cluster's level never falls.
  *
  * `docs/internals/adding-a-feature.md` says how to add a feature.
  */
@@ -20,32 +20,32 @@ export const LEVELS = [
     level: 2,
     since: "0.2.0",
     features: [
-      /** The system group knows which version each member runs, and joining nodes say theirs. */
+      /** The system group knows which version each member runs, and a joining node reports its version. */
       "programs",
-      /**
-       * Keyspaces of the mode `quorum`: their settings in the system group, and frames between their
-       * replicas.
-       */
+      /** Leaderless keyspaces: their settings in the system group, and the frames between their replicas. */
       "leaderless",
       /**
-       * A long message between nodes travels in parts. The hello of the receiver decides, not the cluster's
-       * level.
+       * A long message between nodes is sent in parts. The sender checks the level that the receiver
+       * announced in its hello (the handshake frame), not the cluster's level.
        */
       "messageParts",
-      /** Raft messages say how old the leader's commit index is. The hello of the receiver decides, too. */
+      /**
+       * Raft messages carry the age of the leader's commit index. The sender checks the receiver's level, not
+       * the cluster's.
+       */
       "commitAges",
       /**
-       * Nodes pass messages between their Redis clients. The hello of the receiver decides, too: older nodes
-       * have no subscribers.
+       * Nodes pass messages between their Redis clients. The sender checks the receiver's level, not the
+       * cluster's, because older nodes have no subscribers anyway.
        */
       "redisClients",
       /** Keyspaces whose keys all lie in one shard. */
       "colocated",
-      /** Deletes all keys that a keyspace has in a shard. */
+      /** The request `clear`, which deletes all keys that a keyspace has in a shard. */
       "clear",
-      /** Redis commands that the leader of a shard runs, and whose effects it logs. */
+      /** The leader of a group runs Redis commands, and logs their effects. */
       "calls",
-      /** Users, tokens for joining, and the user in whose name a node forwards a request. */
+      /** Users and join tokens. A forwarded request names the user on whose behalf it runs. */
       "users",
     ],
   },
@@ -83,15 +83,13 @@ export const LEVELS = [
     since: "0.4.0",
     features: [
       /**
-       * A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the
-       * single-step form.
+       * A leader limits the response size of a query that carries a pipeline without a cursor. Earlier
+       * versions apply that limit only to a query that is encoded as a single step.
        */
       "boundedQueries",
       /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
       "redis74",
-      /**
-       * The system group stores a number of replicas that may differ from the one at the cluster's creation.
-       */
+      /** The number of replicas per group can be changed after the cluster was created. */
       "replicaCount",
       /**
        * A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of
@@ -100,7 +98,10 @@ export const LEVELS = [
       "coordinator",
       /** Fields of hashes may have deadlines. */
       "fieldExpiry",
-      /** Nodes report their request history and their busiest keys. The hello of the receiver decides. */
+      /**
+       * Nodes report their request history and their busiest keys. The asking node checks the other node's
+       * level, not the cluster's.
+       */
       "activity",
     ],
   },
@@ -111,15 +112,15 @@ export const LEVELS = [
       /** The coordinator locks a key without fetching its value. */
       "keyHeads",
       /**
-       * The coordinator reports a step that exceeds one of its limits as the error of a request, and the
-       * sender sends the rest again.
+       * If a step exceeds a limit of the coordinator, the coordinator reports that as the error of a request,
+       * not as a Redis reply. The sender then resends the remaining steps of the pipeline.
        */
       "stepRefusals",
       /** While a disk is full, the coordinator reads keys without locks. */
       "unlockedReads",
       /** Leaders count their keys on request, and keep the counts current. */
       "keyCounters",
-      /** A query may say that it is a repetition. */
+      /** A query can be marked as a repetition, so that statistics and MONITOR do not see it twice. */
       "repeatedQueries",
       /** Keyspaces may have a size limit, and the state of a group holds their counters. */
       "sizeLimits",
@@ -127,7 +128,7 @@ export const LEVELS = [
       "redis8",
       /** A node may join in place of another one, and automatic splits can be turned off. */
       "replacements",
-      /** An import mark may make its group refuse the writes of other clients. */
+      /** During an import, a group can refuse the writes of all clients except the importer. */
       "readOnlyImports",
     ],
   },
@@ -144,14 +145,14 @@ const LEVEL_OF = new Map<FeatureName, FeatureLevel>(
 export type FeatureName = (typeof LEVELS)[number]["features"][number];
 
 /**
- * Tells whether the cluster may use a feature. Ask before you propose, send or write something new; never
- * while applying an entry.
+ * Tells whether the cluster may use a feature. Check it before proposing, sending or writing a new format.
+ * Never check it while applying an entry, because replicas learn of a new level at different times.
  */
 export interface Features {
   isActive(name: FeatureName): boolean;
 }
 
-/** What runs on a node. It supports its feature level and all earlier ones. */
+/** The version of Flotilla that a node runs. It supports `featureLevel` and all earlier levels. */
 export interface Program extends RecordOf<typeof program> {}
 const program = { version: text, featureLevel: whole(1, 65_535) };
 export const programSchema = record<Program>(program);
@@ -163,12 +164,12 @@ export const featureLevelSchema = record<FeatureLevel>(featureLevelFields);
 
 export const FIRST_LEVEL: FeatureLevel = featureLevel(1);
 
-/** The first release does not name itself to other nodes. */
+/** The version that is assumed for a node that announces none, because only the first release does not. */
 export const FIRST_RELEASE: Program = { version: FIRST_LEVEL.since, featureLevel: FIRST_LEVEL.level };
 
 export const THIS_PROGRAM: Program = { version, featureLevel: LEVELS.at(-1)!.level };
 
-/** The features of a cluster, whose current level `levelOfCluster` returns. */
+/** Returns the `Features` of a cluster. `levelOfCluster` supplies the current feature level at each check. */
 export function featuresAt(levelOfCluster: () => number): Features {
   return { isActive: (name) => levelOf(name).level <= levelOfCluster() };
 }
@@ -178,7 +179,7 @@ export function levelOf(feature: FeatureName): FeatureLevel {
   return LEVEL_OF.get(feature)!;
 }
 
-/** A level that this program knows, by its number. */
+/** Looks up a level by its number, which must be in `LEVELS`. */
 export function featureLevel(number: number): FeatureLevel {
   const { level, since } = LEVELS.find((known) => known.level === number)!;
   return { level, since };
@@ -201,7 +202,7 @@ export function expectSupport(program: Program, subject: string, needed: Feature
   );
 }
 
-/** For messages: `Flotilla 0.2.0 (feature level 2)`. */
+/** Formats a version for messages, for example `Flotilla 0.2.0 (feature level 2)`. */
 export function nameOf({ version: name, featureLevel: level }: Program): string {
   return `Flotilla ${name} (feature level ${level})`;
 }

@@ -1,5 +1,5 @@
 /**
- * Frames: all that a binary connection carries after its preamble.
+ * After its opening bytes (the preamble), a connection of the binary protocol carries only frames:
  *
  * | u32 length | u8 type | u8 flags | u32 request id | body | u32 checksum |
  *
@@ -16,7 +16,7 @@ import { asUint8Array } from "./uint8-array.ts";
 export interface Frame {
   readonly type: number;
   readonly flags: number;
-  /** Chosen by the sender of the request, 0 to 2^32 - 1. The answer repeats it. */
+  /** Chosen by the sender of the request, 0 to 2^32 - 1. The response carries the same id. */
   readonly requestId: number;
   readonly body: Uint8Array;
 }
@@ -27,28 +27,34 @@ export interface Frame {
  */
 export const FLAG_FORWARDED = 1;
 /**
- * Also set on a forwarded request if its sender reaches no leader: the receiver passes it on once, if it
- * knows one.
+ * Set in addition to `FLAG_FORWARDED` if the sender cannot reach the leader. A receiver that knows the leader
+ * then forwards the request one more time.
  */
 export const FLAG_RELAY = 2;
 
-/** Set on a forwarded request that has a caller: the user and whether it is a command follow the body. */
+/** Set on a forwarded request if the fields `user` and `isCommand` of its `Caller` follow the body. */
 export const FLAG_CALLER = 4;
-/** A clock of leaderless keyspaces follows the body, as an unsigned integer (`causal-clock.ts`). */
+/**
+ * Set if a clock value for leaderless keyspaces (`causal-clock.ts`) follows the body, as an unsigned integer.
+ */
 export const FLAG_CLOCK = 8;
-/** Set on a write beside `FLAG_CLOCK`: the limit of this attempt follows the clock. */
+/**
+ * Set on a write, in addition to `FLAG_CLOCK`, if the highest timestamp that the write may get follows the
+ * clock value.
+ */
 export const FLAG_LIMIT = 16;
 
 const LENGTH_BYTES = 4;
-/** Type, flags, request id. */
+/** The size of a frame's type, flags and request id. */
 const HEADER_BYTES = 6;
 const CHECKSUM_BYTES = 4;
 /** The smallest valid length field. */
 export const FRAME_LENGTH_MIN = HEADER_BYTES + CHECKSUM_BYTES;
 const NOTHING = new Uint8Array(0);
 /**
- * The buffer for a frame that arrives in several chunks has at least this size, and at most this many times
- * the bytes that have arrived. Each new buffer costs more than the copying.
+ * A frame that arrives in several chunks is assembled in a growing buffer. The buffer starts with
+ * `ASSEMBLY_BYTES`, and grows to `ASSEMBLY_TIMES_MAX` times the bytes received, but never beyond the frame's
+ * size. It grows that fast because allocating a buffer costs more than copying the bytes.
  */
 const ASSEMBLY_BYTES = 64 * 1024;
 const ASSEMBLY_TIMES_MAX = 20;
@@ -77,17 +83,17 @@ export function endFrame(writer: ByteWriter, mark: number): void {
  */
 export class FrameReader {
   readonly #bytesMax: number;
-  /** Chunks after the current one. The next one is at `#head`. */
+  /** The received chunks that follow `#chunk`. The next one to read is at the index `#head`. */
   #queue: Uint8Array[] = [];
   #head = 0;
   #chunk: Uint8Array = NOTHING;
   #at = 0;
-  /** The beginning of an incomplete frame, in its first `#partialLength` bytes. */
+  /** The first `#partialLength` bytes of this buffer hold the beginning of an incomplete frame. */
   #partial: Uint8Array = NOTHING;
   #partialLength = 0;
   #bufferedBytes = 0;
 
-  /** `bytesMax`: the largest valid length field. */
+  /** `bytesMax` is the largest value that a frame's length field may have. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }

@@ -8,16 +8,16 @@ type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 export type NodeId = Brand<string, "NodeId">;
 /** A Raft group: 0 is the system group; any other id is the first shard of the group plus one. Below 2^16. */
 export type GroupId = Brand<number, "GroupId">;
-/** From 0 to the cluster's number of shards, excluded. */
+/** In a cluster of n shards, the ids are 0 to n - 1. */
 export type ShardId = Brand<number, "ShardId">;
 /**
  * Keyspaces are numbered from 1, and no number is used again. The keyspace `default` has no id: `undefined`
  * stands for it.
  */
 export type KeyspaceId = Brand<number, "KeyspaceId">;
-/** A Raft term (Raft §5.1). It starts at 0, in which there is no leader. */
+/** A Raft term (Raft §5.1). Terms start at 0, and term 0 has no leader. */
 export type Term = Brand<number, "Term">;
-/** A position in a Raft log. The first entry has 1. */
+/** A position in a Raft log. The first entry has index 1. */
 export type LogIndex = Brand<number, "LogIndex">;
 
 const KEYSPACE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
@@ -34,7 +34,7 @@ const NODE_ID = /^[A-Za-z0-9._-]{1,64}$/;
 export function isNodeId(text: string): text is NodeId {
   return NODE_ID.test(text);
 }
-/** For a name that was checked before, for example by `isNodeId`. */
+/** Casts without validating, so `text` must already have been checked, for example by `isNodeId`. */
 export const nodeId = (text: string): NodeId => text as NodeId;
 export const groupId = (value: number): GroupId => value as GroupId;
 export const shardId = (value: number): ShardId => value as ShardId;
@@ -51,5 +51,4 @@ export const groupOfShard = (shard: ShardId): GroupId => groupId(shard + 1);
 /** The first shard of a group. */
 export const shardOfGroup = (group: GroupId): ShardId => shardId(group - 1);
 export const nextTerm = (value: Term): Term => term(value + 1);
-/** `index + by`. */
 export const indexPlus = (index: LogIndex, by: number): LogIndex => logIndex(index + by);

@@ -28,18 +28,24 @@ export function singleShards(shards: number): ShardRange[] {
   return Array.from({ length: shards }, (_, shard) => shardRange(shard));
 }
 
-/** The fields with which a scan names a range. Earlier versions understand those of a single shard. */
+/**
+ * Returns the fields that select `range` in a scan request. `shardEnd` is omitted for a single shard, so that
+ * earlier versions understand the request.
+ */
 export function scanFieldsOf(range: ShardRange): { shard: ShardId; shardEnd: ShardId | undefined } {
   return { shard: range.first, shardEnd: widthOf(range) > 1 ? range.end : undefined };
 }
 
-/** The range of `shard` when `shards` are divided into `groups` ranges whose widths differ by at most one. */
+/**
+ * Divides `shards` shards into `groups` ranges whose widths differ by at most one, and returns the range that
+ * contains `shard`.
+ */
 export function evenRangeOf(shard: number, shards: number, groups: number): ShardRange {
   const position = Math.floor((shard * groups) / shards);
   return shardRange(Math.ceil((position * shards) / groups), Math.ceil(((position + 1) * shards) / groups));
 }
 
-/** For messages: `shard 5` or `shards 0-31`. */
+/** Formats a range for messages: `shard 5` or `shards 0-31`. */
 export function formatRange({ first, end }: ShardRange): string {
   return end - first === 1 ? `shard ${first}` : `shards ${first}-${end - 1}`;
 }

@@ -21,7 +21,7 @@ const CRC16 = new Uint16Array(256).map((_, byte) => {
  * is not empty.
  */
 export function slotOf(key: Uint8Array): number {
-  // Usual keys are short and have no tag: this loop takes a quarter of the time of a call of `indexOf`.
+  // Most keys are short and have no hash tag. For those, this loop is four times as fast as `indexOf`.
   let open = 0;
   while (open < key.length && key[open] !== OPEN_BRACE) open++;
   const close = open === key.length ? -1 : key.indexOf(CLOSE_BRACE, open + 1);
@@ -34,15 +34,15 @@ function slotOfRange(key: Uint8Array, start: number, end: number): number {
   return crc & (SLOTS - 1);
 }
 
-/** The slot of all keys of a colocated keyspace: that of its number in decimal digits. */
+/**
+ * The slot that all keys of a colocated keyspace share. For the keyspace with the id 12, it is the slot of
+ * the key `12`.
+ */
 export function slotOfKeyspace(keyspace: KeyspaceId): number {
   return slotOf(Uint8Array.from(String(keyspace), (digit) => digit.charCodeAt(0)));
 }
 
-/**
- * The shard that holds `slot` in a cluster of `shards` shards: shard s holds slots [s·16384/n,
- * (s+1)·16384/n).
- */
+/** The shard that holds `slot`. Of n shards, shard s holds the slots [s·16384/n, (s+1)·16384/n). */
 export function shardOfSlot(slot: number, shards: number): ShardId {
   return shardId(Math.floor((slot * shards) / SLOTS));
 }

@@ -9,17 +9,17 @@ export function asUint8Array(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Shorter parts are copied: that is cheaper than a view, and a small key does not keep a large buffer in
- * memory.
+ * `partOf` copies up to this many bytes instead of creating a view. A short copy is cheaper, and does not
+ * keep a large buffer in memory.
  */
 const COPIED_BYTES_MAX = 256;
 /**
- * Up to this length a loop copies faster than a call of `slice`. With that, a pipelined GET takes 12 % less
- * time.
+ * Up to this length a loop copies faster than a call of `slice`. The loop saves 12 % of the time of a
+ * pipelined GET.
  */
 const LOOPED_BYTES_MAX = 48;
 
-/** `buffer[from, to)`, as a copy or as a view. */
+/** Returns `buffer[from, to)`: a copy if the range is short, and otherwise a view. */
 export function partOf(buffer: Uint8Array, from: number, to: number): Uint8Array {
   const length = to - from;
   if (length > COPIED_BYTES_MAX) return buffer.subarray(from, to);
@@ -29,7 +29,9 @@ export function partOf(buffer: Uint8Array, from: number, to: number): Uint8Array
   return copy;
 }
 
-/** A result of `partOf`, or a copy of it if it is a view and would keep a much larger buffer in memory. */
+/**
+ * Prepares a result of `partOf` for long-term storage, by copying it if it is a view of a much larger buffer.
+ */
 export function ownedPart(part: Uint8Array): Uint8Array {
   const isOwned = part.length <= COPIED_BYTES_MAX || part.length * 2 > part.buffer.byteLength;
   return isOwned ? part : new Uint8Array(part);

@@ -1,7 +1,7 @@
 /**
- * In whose name a request is executed. The node that has received it from a client notes the user in the
- * request, so that it stays with it on every way, also to other nodes. A request without a caller comes from
- * a node itself.
+ * The caller of a request is the user on whose behalf it is executed. The node that receives a request from a
+ * client stores the caller in the request, so that the caller is known even after forwarding. A request
+ * without a caller was issued by a node itself.
  */
 import type { ClientRequest } from "../messages.ts";
 
@@ -9,7 +9,7 @@ export interface Caller {
   readonly user: string;
   /** The request is a part of a Redis command that the user was allowed to run. */
   readonly isCommand: boolean;
-  /** `host:port` of the client; only known on the node that it is connected to. */
+  /** `host:port` of the client. Only the node to which the client is connected knows this address. */
   readonly client?: string;
 }
 
@@ -19,14 +19,14 @@ export function callerOf(request: ClientRequest): Caller | undefined {
   return (request as Called).caller;
 }
 
-/** A copy of `request` in the name of `caller`. */
+/** Returns a copy of `request` that runs on behalf of `caller`. */
 export function withCaller(request: ClientRequest, caller: Caller | undefined): ClientRequest {
   const copy: ClientRequest & Called = { ...request };
   copy.caller = caller;
   return copy;
 }
 
-/** Notes the caller in `request`, which must not be shared with others. */
+/** Modifies `request` in place, so use `withCaller` for a request that other code shares. */
 export function setCaller(request: ClientRequest, caller: Caller | undefined): void {
   (request as Called).caller = caller;
 }

@@ -1,7 +1,7 @@
 /**
  * A request whose keys may belong to several groups goes to the coordinator, which is the leader of shard 0.
- * Its stamp belongs to a session of that shard. On the wire, a frame of the type `COORDINATED` holds the
- * request's own type and body, so earlier versions refuse it.
+ * The request's stamp belongs to a session of shard 0. On the wire, the request's type and body are wrapped
+ * in a frame of the type `COORDINATED`, which versions without a coordinator refuse.
  */
 import { type ShardId, shardId } from "../ids.ts";
 import type { Batch, Call, Query } from "./data-messages.ts";
@@ -22,7 +22,7 @@ export function isCoordinated(request: object): boolean {
   return (request as { readonly isCoordinated?: true }).isCoordinated === true;
 }
 
-/** A copy of `request` for the coordinator. */
+/** Returns a copy of `request` that is marked to be routed to the coordinator. */
 export function coordinated<Request extends { readonly kind: AtomicRequest["kind"] }>(
   request: Request,
 ): Request {
@@ -30,13 +30,16 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 }
 
 /**
- * The coordinator's batches, and the pipelines that nodes send to it, end at this weight. A larger batch
- * would lock keys for steps that do not fit into its log record.
+ * The weight (see `weightOf`) at which no more steps are added to a batch of the coordinator, or to a
+ * pipeline that a node sends to the coordinator. A larger batch would lock keys for steps that do not fit
+ * into its log record.
  */
 export const BATCH_WEIGHT_MAX = 512 * 1024;
 const KEY_WEIGHT = 80;
 
-/** About the size of the log record of steps with so many bytes and declared keys. */
+/**
+ * Estimates the size of the log record for steps that have `bytes` bytes and declare `keys` keys in total.
+ */
 export function weightOf(bytes: number, keys: number): number {
   return bytes + KEY_WEIGHT * keys;
 }

@@ -1,5 +1,6 @@
 /**
- * Requests as frames. `README.md` has every body as a table, `request-kinds.ts` writes and reads the bodies.
+ * Encodes and decodes requests as frames. `README.md` describes each body in a table, and `request-kinds.ts`
+ * writes and reads the bodies.
  *
  * A body is one CBOR array of exactly the items that its table lists. A malformed body is answered with an
  * error and the connection goes on: unlike a malformed frame, it leaves no doubt about where the next frame
@@ -25,8 +26,8 @@ import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coor
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
- * Writes a request as a frame. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if it is outside of the
- * limits, and writes nothing then.
+ * Writes a request as a frame. If the request exceeds a limit, writes nothing and throws `ProtocolError`
+ * (TOO_LARGE, BAD_REQUEST).
  */
 export function encodeRequest(
   writer: ByteWriter,
@@ -53,8 +54,8 @@ export function encodeRequest(
     }
     if (clock !== undefined) writer.uint(clock);
     if (limit !== undefined) writer.uint(limit);
-    // The frame has its length field now and no checksum yet. Both have four bytes, and the length counts
-    // only the second.
+    // A frame's length excludes the length field and includes the checksum. So far the length field is
+    // written and the checksum is not. Both have four bytes, so the bytes written equal the final length.
     const length = writer.length - mark;
     if (length > CLIENT_FRAME_BYTES_MAX) {
       throw new ProtocolError(
@@ -69,14 +70,15 @@ export function encodeRequest(
   endFrame(writer, mark);
 }
 
-/** The request that a client has sent: see `decodeForwarded`. It names no caller. */
+/** Like `decodeForwarded`, but for a request from a client, which must not name a caller. */
 export function decodeRequest(frame: Frame): ClientRequest {
   return decode(frame, false);
 }
 
 /**
- * The request that another node has forwarded, with its caller. Its byte strings may be views of the frame's
- * body. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE): the answer to the frame's request id.
+ * Decodes a request that another node has forwarded, including its caller. Byte strings in the result may be
+ * views of the frame's body. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE), which should be sent back as
+ * the response to this frame.
  */
 export function decodeForwarded(frame: Frame): ClientRequest {
   return decode(frame, (frame.flags & FLAG_CALLER) !== 0);

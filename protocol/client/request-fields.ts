@@ -32,18 +32,18 @@ import { encodedCommandsOf } from "./local-pipeline.ts";
 
 const CONSISTENCIES = ["linearizable", "stale", "lease"] as const satisfies readonly Consistency[];
 const QUORUM_LEVELS = ["one", "quorum", "all"] as const satisfies readonly QuorumLevel[];
-/** On the wire `one` is 16, and so on; a number of replicas follows from 32. */
+/** On the wire, `one`, `quorum` and `all` are 16, 17 and 18. A level of n replicas is 32 + n. */
 const FIRST_QUORUM_LEVEL = 16;
 const FIRST_REPLICA_COUNT = 32;
 const CONDITIONS = ["always", "ifAbsent", "ifPresent"] as const satisfies readonly PutCondition[];
 const EXPIRIES = ["clear", "keep", "after", "at"] as const satisfies readonly Expiry[];
-/** The conditions of `expire`, by bit. */
+/** The conditions of an `expire` request. The index of a condition is its bit on the wire. */
 const DEADLINE_CONDITIONS = ["ifNone", "ifSome", "ifLater", "ifEarlier"] as const;
 
 /**
- * Begins the body of a request on keys: `count` items, one more if the request names a keyspace, and three
- * more if it also says how a leaderless keyspace executes it. The default keyspace is omitted, since most
- * requests are for it. `endKeyBody` ends the body.
+ * Begins the body of a request on keys, which `endKeyBody` ends. The body has `count` items, followed by
+ * optional ones: the keyspace, and then the consistency level and the context of a leaderless write. The
+ * default keyspace is omitted, since most requests are for it.
  */
 export function beginKeyBody(writer: ByteWriter, count: number, { keyspace, quorum }: InKeyspace): void {
   const more = keyspace === undefined ? 0 : quorum === undefined ? 1 : 3;
@@ -61,8 +61,8 @@ export function endKeyBody(writer: ByteWriter, { keyspace, quorum }: InKeyspace)
 }
 
 /**
- * Reads the header of a body of `count` items; returns how many more follow them. Throws `ProtocolError`
- * (BAD_REQUEST).
+ * Reads the header that `beginKeyBody` wrote, and returns the number of optional items after the first
+ * `count`: 0, 1 or 3. Throws `ProtocolError` (BAD_REQUEST).
  */
 export function expectKeyBody(reader: CborReader, count: number): number {
   const found = reader.arrayHeader();
@@ -73,12 +73,12 @@ export function expectKeyBody(reader: CborReader, count: number): number {
   );
 }
 
-/** The keyspace at the end of a body, if `expectKeyBody` said that more follows. */
+/** Reads the optional keyspace at the end of a body. `more` is the result of `expectKeyBody`. */
 export function decodeKeyspace(reader: CborReader, more: number): KeyspaceId | undefined {
   return more > 0 ? decodeKeyspaceId(reader) : undefined;
 }
 
-/** What follows the keyspace of a write. */
+/** Reads the optional consistency level and context of a leaderless write, which follow the keyspace. */
 export function decodeQuorumWrite(reader: CborReader, more: number): QuorumWrite | undefined {
   if (more < 3) return undefined;
   const level = reader.takeNil() ? undefined : decodeQuorumLevel(reader);
@@ -131,7 +131,7 @@ export function decodeValueOrNil(reader: CborReader): Uint8Array | undefined {
   return reader.takeNil() ? undefined : decodeValue(reader);
 }
 
-/** The fields that calls and queries have in common. */
+/** Writes the fields that the requests `call` and `query` have in common. */
 export function encodeCommands(writer: ByteWriter, request: Call | Query): void {
   encodeKey(writer, request.key);
   const commands = encodedCommandsOf(request);
@@ -167,7 +167,7 @@ export function decodeStamp(reader: CborReader): SessionStamp {
   const session = reader.uint();
   const sequence = reader.uint();
   const acknowledgedBelow = reader.uint();
-  // Writes without a session are frequent, and share one stamp.
+  // Writes without a session are frequent, so they share one stamp object to save an allocation.
   if (session === 0 && sequence === 0 && acknowledgedBelow === 0) return NO_SESSION;
   return { session, sequence, acknowledgedBelow };
 }

@@ -26,7 +26,7 @@ type AccessOf<Kind> = Kind extends WriteRequest["kind"]
 
 export const REQUEST_KINDS: { readonly [Kind in Name]: RequestKind<ClientRequest> } = KINDS;
 
-/** The requests whose kind has this target. */
+/** The union of the request types whose `target` in `REQUEST_KINDS` is `Target`. */
 export type RequestTo<Target extends RequestKind<ClientRequest>["target"]> = {
   [Kind in Name]: (typeof KINDS)[Kind]["target"] extends Target
     ? Extract<ClientRequest, { readonly kind: Kind }>
@@ -46,7 +46,7 @@ export function kindOfType(type: number): RequestKind<ClientRequest> | undefined
   return BY_TYPE[type];
 }
 
-/** The feature that a request needs, if it came after the first release. */
+/** Returns the feature that a request needs, or `undefined` if every release supports the request. */
 export function featureOf(request: ClientRequest): FeatureName | undefined {
   const kind = REQUEST_KINDS[request.kind];
   return kind.featureFor?.(request) ?? kind.feature;
@@ -65,7 +65,7 @@ export function isRead(request: ClientRequest): request is ReadRequest {
   return REQUEST_KINDS[request.kind].access === "read";
 }
 
-/** A request in a few words, for messages: `put of "user:1"`. */
+/** Describes a request briefly for error messages, for example `put of "user:1"`. */
 export function describeRequest(request: ClientRequest): string {
   const described = REQUEST_KINDS[request.kind].describe?.(request);
   if (described !== undefined) return described;

@@ -1,4 +1,4 @@
-/** How much memory requests take while they wait. */
+/** Estimates and reduces the memory that waiting requests occupy. */
 
 import type { ClientRequest } from "../messages.ts";
 import type { LocalCall } from "./local-pipeline.ts";
@@ -8,16 +8,16 @@ import { itemsOf, type KeyComparison, type KeyOperation } from "./transaction-me
 /** The fields of a request that hold bytes, by name. */
 type ByteFields = { [name: string]: Uint8Array | undefined };
 
-/** What a request takes beside its keys and values, roughly. */
+/** The approximate memory overhead of a request, in addition to its keys and values. */
 export const REQUEST_BYTES = 256;
-/** The same for a comparison or an operation of a transaction. */
+/** The approximate memory overhead of one comparison or operation in a `transaction` request. */
 const ITEM_BYTES = 64;
 /** A request is copied if it keeps a buffer in memory that is more than this many times its own size. */
 const PINNED_TIMES_MAX = 2;
 
 /**
- * About how many bytes a request takes. Its keys and values are usually views of a buffer that arrived with
- * other requests in it, so the request may keep much more than that in memory; `unpinned` prevents it.
+ * Estimates the memory that a request occupies. Its keys and values are usually views of a receive buffer
+ * that also holds other requests, so the request may keep much more memory alive. `unpinned` prevents that.
  */
 export function bytesOfRequest(request: ClientRequest): number {
   let bytes = REQUEST_BYTES;
@@ -38,11 +38,13 @@ export function bytesOfRequest(request: ClientRequest): number {
 }
 
 /**
- * The request itself, or an equal one with its own copy of the bytes if the request keeps a much larger
- * buffer in memory. For requests that wait longer than the others that arrived with them.
+ * Returns a deep copy of `request` if its keys or values are views of a much larger buffer, so that the
+ * buffer can be freed. Otherwise returns `request`. Use this for a request that outlives those that arrived
+ * in the same buffer.
  */
 export function unpinned<Request extends ClientRequest>(request: Request): Request {
-  // The connection holds the arguments of a local pipeline anyway.
+  // Copying a pipeline from a Redis client of this node would free nothing, because the client's connection
+  // also holds the arguments.
   if ((request as LocalCall).pipeline !== undefined) return request;
   const bytes = bytesOfRequest(request);
   let pinned = 0;

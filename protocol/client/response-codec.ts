@@ -1,4 +1,4 @@
-/** Responses as frames. `README.md` has every body as a table. */
+/** Encodes and decodes responses as frames. `README.md` describes each body in a table. */
 
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -23,7 +23,7 @@ import {
 } from "./status-messages.ts";
 import { joinedSchema, topologySchema } from "./topology.ts";
 
-/** Frame types of responses. A number is never given a second meaning. */
+/** Frame types of responses. A number is never reused for another type. */
 export const RESPONSE_TYPES = {
   pong: 128,
   value: 129,
@@ -60,8 +60,8 @@ export function encodeResponse(writer: ByteWriter, response: ClientResponse, req
 }
 
 /**
- * The response that a frame carries. Its byte strings may be views of the frame's body. Throws
- * `ProtocolError` (BAD_REQUEST).
+ * Decodes the response in a frame. Its byte strings may be views of the frame's body. Throws `ProtocolError`
+ * (BAD_REQUEST).
  */
 export function decodeResponse(frame: Frame): ClientResponse {
   const { body } = frame;

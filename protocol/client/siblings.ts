@@ -1,8 +1,8 @@
 import type { ClientResponse } from "../messages.ts";
 
 /**
- * For callers that know one value a key: the newest of the concurrent values takes the place of all. Other
- * responses stay.
+ * Converts a response with concurrent values (siblings) into one with only the newest value, for callers that
+ * expect one value per key. Returns any other response unchanged.
  */
 export function withoutSiblings(response: ClientResponse): ClientResponse {
   if (response.kind !== "siblings") return response;

@@ -1,4 +1,4 @@
-/** The writes, as rows of the table of request kinds. */
+/** The rows of `REQUEST_KINDS` (`request-kinds.ts`) that describe write requests. */
 
 import { ProtocolError } from "../errors.ts";
 import { BATCH_KEYS_MAX } from "../limits.ts";
@@ -37,7 +37,7 @@ import { decodeTransaction, encodeTransaction } from "./transaction-codec.ts";
 const INT64_MIN = -(1n << 63n);
 const INT64_MAX = (1n << 63n) - 1n;
 
-/** A write of one key. */
+/** The properties shared by all writes that are routed by a key. */
 const KEY_WRITE = { access: "write", target: "key", retry: "withSession", needsShards: true } as const;
 
 export const WRITE_REQUESTS = {

@@ -1,7 +1,7 @@
 /**
- * The log record of feature level 3: what one request did when the leader executed it. Replicas apply a
- * record without knowing its commands, and never refuse it. `docs/internals/formats/raft-log.md` describes
- * the bytes.
+ * A record of effects holds what one request did when the leader executed it. The log has these records from
+ * feature level 3 on. Replicas apply a record without knowing its commands, and never refuse it.
+ * `docs/internals/formats/raft-log.md` describes the bytes.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeShard, decodeStamp, encodeStamp, expectItems } from "../client/request-fields.ts";
@@ -14,9 +14,9 @@ export interface Effects {
   readonly kind: "effects";
   /** The revision of the keys that the record writes. A record without mutations takes no new revision. */
   readonly revision: number;
-  /** `undefined`: the request has no session. */
+  /** The response to store for retries, or `undefined` if the request has no session. */
   readonly completion: Completion | undefined;
-  /** In the order of execution. They take effect together. */
+  /** The mutations in the order of execution. They are applied atomically. */
   readonly mutations: readonly Mutation[];
 }
 

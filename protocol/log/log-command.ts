@@ -1,14 +1,14 @@
 /**
  * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`,
- * `split`, `restore`, and those of transactions across groups (`batch-commands.ts`). Below feature level 3
- * the log holds writes as clients sent them, and `legacy-effects.ts`, instead of records.
+ * `split`, `restore`, and the commands of transactions across groups (`batch-commands.ts`). Below feature
+ * level 3, the log has no records of effects. Instead it holds writes as clients sent them, and the format of
+ * `legacy-effects.ts`.
  *
- * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and
- * its body. So commands back to back are a CBOR sequence (RFC 8742): `decodeLogCommand` reads one after the
- * other until nothing remains.
+ * A command is encoded as one type byte and a body. All types are below 24, so that byte is also a CBOR
+ * integer, and consecutive commands form a CBOR sequence (RFC 8742). `decodeLogCommand` reads one at a time.
  *
- * Between them may be a note that the following ones need a feature level. A node that does not support it
- * stops there, and its message names the version that it needs.
+ * A _requirement_ between two commands states the feature level that the following commands need. A node that
+ * does not support that level stops, with an error that names the required version.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
@@ -22,21 +22,28 @@ import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 
 /**
- * Tells a shard which keyspaces exist after the drop number `drops`: of those below `next`, only the `live`
- * ones. The shard deletes all keys of the others. Nodes propose it themselves; no client can send it.
+ * Tells a group which keyspaces exist after the cluster has dropped `drops` keyspaces in total. The group
+ * deletes the keys of each keyspace whose id is below `next` and is not in `live`. Only nodes propose this
+ * command; a client cannot send it.
  */
 export interface KeepKeyspaces {
   readonly kind: "keepKeyspaces";
   readonly drops: number;
   readonly next: KeyspaceId;
-  /** Ascending. */
+  /** The ids of the existing keyspaces, in ascending order. */
   readonly live: readonly KeyspaceId[];
 }
 
-/** Records that a client has used several shards atomically, so that the group no longer splits by itself. */
+/**
+ * Records that a client has used several shards atomically, which keeps the group from splitting
+ * automatically.
+ */
 export interface Pin {
   readonly kind: "pin";
-  /** The number of shards that the group had. A pin that follows a split has no effect. */
+  /**
+   * The group's number of shards when the pin was proposed. If a split has changed that number before the pin
+   * is applied, the pin has no effect.
+   */
   readonly width: number;
 }
 
@@ -45,25 +52,32 @@ export interface Split {
   readonly kind: "split";
   readonly at: ShardId;
   /**
-   * Deletes these shards instead. A group that was recovered from an outdated replica does that if its child
-   * still exists.
+   * If set, the shards from `at` on are deleted, and no group is created. A group that was recovered from a
+   * replica older than its split does this if the group that was split off still exists.
    */
   readonly discardsChild: boolean;
 }
 
 /**
- * `begin` closes the group to clients, and the other steps open it. `begin` and `abandon` delete all keys.
+ * Marks a phase of a restore. `begin` closes the group to clients, and `finish` and `abandon` reopen it.
+ * `begin` and `abandon` also delete all keys.
  */
 export interface RestoreMark {
   readonly kind: "restore";
   readonly step: (typeof RESTORE_PHASES)[number];
-  /** Identifies the restore. The end of another one has no effect. */
+  /**
+   * Identifies the restore. `finish` and `abandon` are ignored unless their epoch is that of the active
+   * restore.
+   */
   readonly epoch: number;
 }
 
 const RESTORE_PHASES = ["begin", "finish", "abandon"] as const;
 
-/** Types that no write has. */
+/**
+ * The type bytes of the commands that are not client writes. They must differ from the frame type of every
+ * write request, because logged writes use their frame type as the type byte.
+ */
 const KEEP_KEYSPACES = 9;
 const LEGACY_EFFECTS = 12;
 const EFFECTS = 13;
@@ -85,10 +99,13 @@ export type LogCommand =
   | RestoreMark
   | BatchLogCommand;
 
-/** The type of the note. Its body is an array of the level and the first version that supports it. */
+/**
+ * The type byte of a feature level requirement. Its body is an array of the level and the first version that
+ * supports the level.
+ */
 const REQUIRES = 10;
 
-/** The feature level that a command needs; `undefined`: the first one. */
+/** Returns the feature level that a command needs, or `undefined` if level 1 is enough. */
 export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "keepKeyspaces") return undefined;
   if (command.kind === "effects") return levelOf("effects");
@@ -99,7 +116,7 @@ export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   return feature === undefined ? undefined : levelOf(feature);
 }
 
-/** Writes the note that the following commands need `level`. */
+/** Writes the requirement that a node must support `level` to read the following commands. */
 export function encodeRequirement(writer: ByteWriter, { level, since }: FeatureLevel): void {
   writer.u8(REQUIRES);
   writer.arrayHeader(2);
@@ -108,8 +125,8 @@ export function encodeRequirement(writer: ByteWriter, { level, since }: FeatureL
 }
 
 /**
- * Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if `command` is outside of the limits; part of it may be
- * written then.
+ * Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if `command` exceeds a limit. In that case, `writer` may
+ * already hold a part of the command.
  */
 export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void {
   if (command.kind === "keepKeyspaces") {
@@ -156,9 +173,8 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
 }
 
 /**
- * Reads one command from the reader's position and leaves the reader behind it. Byte strings may be views of
- * the reader's buffer. Throws `NewerVersionError` if it needs a feature level that `program` does not
- * support, and `ProtocolError`.
+ * Reads the next command. Its byte strings may be views of the reader's buffer. Throws `NewerVersionError` if
+ * the command needs a feature level that `program` does not support, and `ProtocolError` if it is malformed.
  */
 export function decodeLogCommand(reader: CborReader, program: Program = THIS_PROGRAM): LogCommand {
   let type = reader.uint();
@@ -184,7 +200,8 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
-  // The type of a call is no CBOR integer of one byte, so it can't come here.
+  // The cast is safe because the log never holds a `call`, whose type does not fit into a one-byte CBOR
+  // integer.
   return kind.decode(reader) as LoggedWrite;
 }
 

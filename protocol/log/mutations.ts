@@ -7,7 +7,10 @@ import { decodeKey, decodeShard } from "../client/request-fields.ts";
 import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
 import { KEYSPACE_ID_MAX } from "../limits.ts";
 
-/** See the methods of `Transaction` with the same names. The key or page of an edit exists. */
+/**
+ * Each kind of mutation is described at the method of `Transaction` with the same name. A mutation that edits
+ * a key or page (see `Edit`) requires that key or page to exist.
+ */
 export type Mutation = KeyMutation | PageMutation | (InShard & { readonly kind: "clear" });
 
 export type KeyMutation =
@@ -26,7 +29,7 @@ export type PageMutation =
   | (OnPage & { readonly kind: "putPage"; readonly value: Uint8Array })
   | (OnPage & { readonly kind: "editPage"; readonly splices: readonly Splice[] })
   | (OnPage & { readonly kind: "deletePage" })
-  /** Deletes all pages of a collection. Their numbers are below `end`. */
+  /** Deletes all pages of a collection. All its page numbers are below `end`. */
   | (OnCollection & { readonly kind: "deletePages"; readonly end: number })
   | (OnCollection & { readonly kind: "copyPages"; readonly fromShard: ShardId; readonly fromId: number });
 
@@ -41,7 +44,10 @@ export interface Splice {
 }
 
 interface Replacing extends OnKey {
-  /** The deadline under which the expiry index has listed the key so far; 0: none. */
+  /**
+   * The deadline under which the expiry index lists the key before this mutation, or 0 if the key is not
+   * listed.
+   */
   readonly indexedDeadline: number;
 }
 
@@ -60,7 +66,9 @@ interface InShard {
 
 interface OnKey extends InShard {
   readonly key: Uint8Array;
-  /** The name of the keyspace event in Redis; empty for none. */
+  /**
+   * The event name for Redis' keyspace notifications, such as `set`. It is empty if there is no notification.
+   */
   readonly event: string;
 }
 
@@ -68,7 +76,7 @@ export function isKeyMutation(mutation: Mutation): mutation is KeyMutation {
   return "key" in mutation;
 }
 
-/** The index is the number in the log. */
+/** The log stores the kind of a mutation as its index in this array. */
 const KINDS: readonly Mutation["kind"][] = [
   "put",
   "delete",
@@ -132,7 +140,7 @@ export function decodeMutation(reader: CborReader): Mutation {
   }
 }
 
-/** Mutations back to back. `scratch` must be empty, and is left empty. */
+/** Encodes mutations one after another, without a header. `scratch` must be empty, and is left empty. */
 export function encodeMutations(scratch: ByteWriter, mutations: readonly Mutation[]): Uint8Array {
   for (const mutation of mutations) encodeMutation(scratch, mutation);
   const bytes = scratch.copy();
@@ -140,7 +148,7 @@ export function encodeMutations(scratch: ByteWriter, mutations: readonly Mutatio
   return bytes;
 }
 
-/** See `decodeMutation`. */
+/** Decodes the result of `encodeMutations`. Byte strings may be views of `bytes`. Throws `ProtocolError`. */
 export function decodeMutations(bytes: Uint8Array): Mutation[] {
   const reader = new CborReader(bytes);
   const mutations: Mutation[] = [];

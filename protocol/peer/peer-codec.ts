@@ -1,10 +1,10 @@
 /**
- * Messages between nodes as frames. `README.md` has every body as a table.
+ * Encodes and decodes the messages between nodes as frames. `README.md` describes each body in a table.
  *
- * The Raft messages that a turn of the event loop produced for one peer, of all groups, are sent as one
- * frame: a _bundle_, a CBOR array of arrays with an indefinite length. It omits the sender and the receiver,
- * which the connection implies, and the indexes of entries, which follow from their order. Forwarded requests
- * and their answers use the same connections, with the frame types of clients.
+ * All Raft messages that the groups produce for one peer in one turn of the event loop are sent as one frame,
+ * called a _bundle_. A bundle is a CBOR array of indefinite length, with one array per message. It omits the
+ * sender and the receiver, which the connection implies, and the indexes of entries, which follow from their
+ * order. Forwarded requests and their responses use the same connections, with the frame types of clients.
  */
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -33,7 +33,7 @@ import type {
 } from "./peer-messages.ts";
 import { challengeSchema, helloSchema, reportsSchema } from "./peer-messages.ts";
 
-/** Frame types that only nodes use. A number is never given a second meaning. */
+/** Frame types that only nodes use. A number is never reused for another type. */
 export const PEER_TYPES = {
   hello: 64,
   raft: 65,
@@ -67,7 +67,7 @@ export function encodeHello(writer: ByteWriter, hello: PeerHello): void {
   endFrame(writer, mark);
 }
 
-/** The hello that a frame carries. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE). */
+/** Decodes the first frame that a peer sends. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE). */
 export function decodeHello(frame: Frame): PeerHello {
   if (frame.body.length > HELLO_BYTES_MAX) {
     throw new ProtocolError(
@@ -95,7 +95,7 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
  */
 export const FLAG_DECLINES = 1;
 
-/** Writes a frame that reports the members of shards. It has no answer. */
+/** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {
   const mark = beginFrame(writer, PEER_TYPES.report, 0, 0);
   writer.append(encodeObject(reports));
@@ -122,21 +122,25 @@ export function encodePeerPing(writer: ByteWriter, requestId: number, flags = 0)
   endFrame(writer, beginFrame(writer, PEER_TYPES.ping, flags, requestId));
 }
 
-/** Writes the answer to a ping. `wallMs`: the wall clock of this node. */
+/** Writes the response to a ping. `wallMs` is this node's wall-clock time. */
 export function encodePeerPong(writer: ByteWriter, requestId: number, wallMs: number): void {
   const mark = beginFrame(writer, PEER_TYPES.pong, 0, requestId);
   writer.uint(Math.max(0, Math.round(wallMs)));
   endFrame(writer, mark);
 }
 
-/** The wall clock in the answer to a ping; `undefined`: the node is of a version that does not send it. */
+/**
+ * Returns the peer's wall-clock time from its response to a ping, or `undefined` if the peer's version does
+ * not send the time.
+ */
 export function decodePeerPong({ body }: Frame): number | undefined {
   return body.length === 0 ? undefined : new CborReader(body).uint();
 }
 
 /**
- * Begins a bundle. Pass the result to `endBundle`. `header` takes the place of the request id: by it the
- * nodes date each other's messages (`src/peers/message-dates.ts`); 0: the sender does not take part.
+ * Begins a bundle, the frame that carries Raft messages. Pass the result to `endBundle`. `header` is sent in
+ * the request id field, and lets the receiver estimate the age of the messages
+ * (`src/peers/message-dates.ts`). A header of 0 carries no such information.
  */
 export function beginBundle(writer: ByteWriter, flags = 0, header = 0): number {
   const mark = beginFrame(writer, PEER_TYPES.raft, flags, header);
@@ -150,8 +154,8 @@ export function endBundle(writer: ByteWriter, mark: number): void {
 }
 
 /**
- * Adds a message to the bundle. The indexes of its entries must follow `prevIndex` without a gap.
- * `takesAges`: the receiver knows `ageMs`.
+ * Adds a message to the bundle. The indexes of its entries must follow `prevIndex` without a gap. `takesAges`
+ * says whether the receiver's version understands the field `ageMs`.
  */
 export function appendMessage(
   writer: ByteWriter,
@@ -226,8 +230,7 @@ export function appendMessage(
 
 /**
  * Calls `visit` for each message of a bundle, in order. The data of entries are views of the frame's body.
- * Throws `ProtocolError` (BAD_REQUEST) at the first malformed message, when the messages before it have been
- * visited.
+ * Throws `ProtocolError` (BAD_REQUEST) at the first malformed message, after visiting the messages before it.
  */
 export function decodeBundle(
   frame: Frame,

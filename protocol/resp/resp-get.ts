@@ -1,41 +1,46 @@
 /**
- * Finds a GET in what a Redis client has sent, without the copies and the list of arguments that other
- * commands need. Most commands of a busy cache are such GETs, in long pipelines.
+ * A fast path for parsing GET, which avoids the allocations and the argument list that other commands need.
+ * Most commands of a busy cache are GETs in long pipelines.
  */
 import { utf8 } from "../../src/lib/bytes.ts";
 
-/** Borrowed until the next call of `findGet`. */
+/**
+ * The result of `findGet`. The object and its bytes are reused, so they are valid only until the next call.
+ */
 export interface FoundGet {
-  /** As the client has written it. */
+  /** The command name as the client spelled it: `GET` or `get`. */
   name: Uint8Array;
   key: Uint8Array;
   /** Where the next command begins. */
   end: number;
 }
 
-/** The command up to the length of its key, as client libraries write it. */
+/** The bytes of a GET that precede the length of its key, as client libraries send them. */
 const HEAD = utf8("*2\r\n$3\r\nGET\r\n$");
 /**
- * Clients write the name in capitals or in small letters. Its first letter tells most other commands from a
- * GET.
+ * The offset of the command name in `HEAD`. Checking the name's first letter, in upper or lower case, quickly
+ * rules out most other commands.
  */
 const NAME_AT = 8;
 const CAPITALS = utf8("GET");
 const SMALL_LETTERS = utf8("get");
-/** The bit by which small letters differ from capitals. */
+/** The bit that is set in a lowercase ASCII letter, and clear in its uppercase form. */
 const SMALL = 0x20;
 const CR = 0x0d;
 const ZERO = 0x30;
 const KEY_BYTES_MAX = 64;
 
 const keyBytes = new Uint8Array(KEY_BYTES_MAX);
-/** By length. A new view for each key would cost more than the key's copy. */
+/**
+ * `keys[n]` is a view of the first n bytes of `keyBytes`. Copying a key there is cheaper than creating a new
+ * view for each key.
+ */
 const keys = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => keyBytes.subarray(0, length));
 const found: FoundGet = { name: CAPITALS, key: keyBytes, end: 0 };
 
 /**
- * The GET at `start` of `bytes`, if it ends before `end` and has a usual key; `undefined`: read what is there
- * in the usual way.
+ * Parses the GET that begins at `start`. Returns `undefined` unless `bytes[start, end)` begins with a
+ * complete GET whose key has 1 to `KEY_BYTES_MAX` bytes. In that case the caller must use the general parser.
  */
 export function findGet(bytes: Uint8Array, start: number, end: number): FoundGet | undefined {
   let at = start + HEAD.length;

@@ -26,11 +26,11 @@ export type RespCommand = readonly Uint8Array[];
 
 export interface RespLimits {
   readonly argumentsMax: number;
-  /** Longest argument. */
+  /** The maximum length of an argument. */
   readonly bulkBytesMax: number;
-  /** Longest inline command, and longest line that holds a length. */
+  /** The maximum length of an inline command, and of a header line such as `*2` or `$3`. */
   readonly inlineBytesMax: number;
-  /** Longest command, with everything that the client sends for it. */
+  /** The maximum length of a command, including its RESP framing. */
   readonly commandBytesMax: number;
 }
 
@@ -50,20 +50,23 @@ const ZERO = 0x30;
 const NOTHING = new Uint8Array(0);
 /** `#readLength` returns this if the line is incomplete. */
 const INCOMPLETE = Number.NEGATIVE_INFINITY;
-/** The beginning of a command is moved out of a buffer that is larger than this and mostly unused. */
+/**
+ * An incomplete command is copied out of a mostly unused buffer above this size, so that the buffer can be
+ * freed.
+ */
 const PINNED_BYTES_MAX = 16 * 1024;
 
 /**
- * Waiting chunks are joined up to this size, so that many small ones take little more memory than their
- * bytes.
+ * Received chunks that wait to be parsed are concatenated up to this size, because many tiny arrays would
+ * take far more memory than their bytes.
  */
 const JOINED_BYTES_MAX = 4 * 1024;
 
-/** A buffer for a command that began in another one has at least this much room for the rest. */
+/** When an incomplete command moves to a larger buffer, that buffer has at least this much free space. */
 const ROOM_BYTES = 16 * 1024;
 /**
- * A long argument gets its whole buffer as soon as this part of the command has arrived. Before that the
- * buffer grows with the received bytes, so that a wrong length can't allocate much memory.
+ * The buffer for a long argument is allocated in full once this fraction of the announced bytes has arrived.
+ * Until then the buffer grows with the received bytes, so that a false length cannot allocate much memory.
  */
 const ARRIVED_PART = 1 / 20;
 
@@ -72,15 +75,16 @@ export class RespReader {
   readonly #limits: RespLimits;
   #buffer: Uint8Array = NOTHING;
   /**
-   * In the buffer: the start of the current command, the position in it, and the end of the received bytes.
+   * Offsets in `#buffer`: the start of the current command, the read position, and the end of the received
+   * bytes.
    */
   #start = 0;
   #at = 0;
   #end = 0;
-  /** Received bytes after those in the buffer. */
+  /** Received chunks that have not been moved to `#buffer` yet. */
   readonly #following: Uint8Array[] = [];
   #followingBytes = 0;
-  /** The end of an incomplete line was searched up to here. */
+  /** The offset at which the search for the end of an incomplete line continues when more bytes arrive. */
   #searched = 0;
   /** How many arguments of the current command are missing; 0 between commands. */
   #missing = 0;
@@ -135,21 +139,22 @@ export class RespReader {
   }
 
   /**
-   * The next command if that is a GET, whole and with a usual key. `undefined`: only `next` can tell.
-   * Borrowed until the next call for any reader. The command stays until `skip`.
+   * Returns the next command if it is a complete GET with a short key, without consuming it (see `skip`).
+   * Otherwise returns `undefined`, and the caller must use `next`. All readers share the result object, so it
+   * is valid only until the next `peekGet` on any reader.
    */
   peekGet(): FoundGet | undefined {
     return this.#missing > 0 ? undefined : findGet(this.#buffer, this.#at, this.#end);
   }
 
-  /** Takes the command that `peekGet` has just found. */
+  /** Consumes the command that `peekGet` has just returned. */
   skip({ end }: FoundGet): void {
     this.#start = end;
     this.#at = end;
     this.#searched = end;
   }
 
-  /** Replaces the buffer, of which everything was read. */
+  /** Makes `chunk` the buffer. The previous buffer must have been read completely. */
   #read(chunk: Uint8Array): void {
     this.#buffer = chunk;
     this.#start = 0;
@@ -158,7 +163,7 @@ export class RespReader {
     this.#end = chunk.length;
   }
 
-  /** Adds received bytes to the buffer, as many as it has room for. */
+  /** Moves bytes from the first waiting chunk to the buffer, as many as fit. */
   #takeFollowing(): void {
     const chunk = this.#following[0]!;
     if (this.#end === this.#start) {
@@ -177,8 +182,8 @@ export class RespReader {
   }
 
   /**
-   * Makes room behind the beginning of a command. Returned commands may be views of the old buffer, so it is
-   * not reused.
+   * Moves an incomplete command to a new buffer with room for more bytes. The old buffer is not reused,
+   * because commands that were already returned may be views of it.
    */
   #grow(): void {
     const waiting = this.#end - this.#start;
@@ -260,7 +265,10 @@ export class RespReader {
     return command;
   }
 
-  /** The name of a command is mostly that of the one before, which is returned again. */
+  /**
+   * Returns the command name at `from`. Consecutive commands often have the same name, so the previous array
+   * is reused if it matches.
+   */
   #name(from: number, length: number): Uint8Array {
     const last = this.#lastName;
     let same = 0;
@@ -270,8 +278,8 @@ export class RespReader {
   }
 
   /**
-   * Reads the line at the current position: any byte, then a number. INCOMPLETE: the line has no end yet;
-   * NaN: it is no number.
+   * Reads a header line such as `*2` or `$3`, and returns its number without checking the first byte. Returns
+   * `INCOMPLETE` if the end of the line has not arrived, and NaN if the line holds no valid integer.
    */
   #readLength(what: "multibulk" | "bulk"): number {
     const buffer = this.#buffer;
@@ -290,7 +298,10 @@ export class RespReader {
     return value;
   }
 
-  /** The words of the line at the current position, possibly none; `undefined`: the line has no end yet. */
+  /**
+   * Reads an inline command and returns its words, possibly none. Returns `undefined` if the end of the line
+   * has not arrived.
+   */
   #readInline(): Uint8Array[] | undefined {
     const buffer = this.#buffer;
     let at = Math.max(this.#at, this.#searched);
@@ -332,7 +343,8 @@ export class RespReader {
 }
 
 /**
- * A decimal integer as Redis accepts it: without `+`, leading zeros or blanks. NaN: it is no such integer.
+ * Parses a decimal integer as Redis does: without `+`, leading zeros or blanks. Returns NaN for anything
+ * else.
  */
 function parseInteger(bytes: Uint8Array, from: number, to: number): number {
   let at = from;
@@ -360,7 +372,7 @@ export class RespWriter {
   protocolVersion: 2 | 3 = 2;
   /** Errors written so far. */
   errors = 0;
-  /** The last of them, or at least its code. */
+  /** The text of the last error reply. It may be truncated, but begins with the error code. */
   lastError = "";
   readonly #out: ByteWriter;
 
@@ -373,12 +385,15 @@ export class RespWriter {
     return this.#out.length;
   }
 
-  /** Forgets what was written behind the first `length` bytes. */
+  /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     this.#out.truncate(length);
   }
 
-  /** A reply that another writer of the same version has written. */
+  /**
+   * Appends a complete reply that is already encoded in this writer's protocol version. An error reply is
+   * counted.
+   */
   raw(reply: Uint8Array): void {
     if (reply[0] === MINUS) {
       this.errors++;
@@ -387,17 +402,17 @@ export class RespWriter {
     this.#out.append(reply);
   }
 
-  /** A part of a reply that another writer of the same version has written. */
+  /** Appends a part of a reply that is already encoded in this writer's protocol version. */
   append(part: Uint8Array): void {
     this.#out.append(part);
   }
 
-  /** `+OK`. Line breaks become spaces. */
+  /** Writes a simple string, such as `+OK`. Line breaks become spaces. */
   simple(text: string): void {
     this.#line("+", text);
   }
 
-  /** `-ERR ...`. `text` begins with the error's code. Line breaks become spaces. */
+  /** Writes an error reply. `text` begins with the error code, such as `ERR`. Line breaks become spaces. */
   error(text: string): void {
     this.errors++;
     this.lastError = text;
@@ -408,62 +423,65 @@ export class RespWriter {
     this.#number(":", value);
   }
 
-  /** A byte string. `bytes` is copied. */
+  /** Writes a copy of `bytes[start, end)` as a bulk string. */
   bulk(bytes: Uint8Array, start = 0, end = bytes.length): void {
     this.#number("$", end - start);
     this.#out.appendRange(bytes, start, end);
     this.#out.u16(CRLF);
   }
 
-  /** A byte string from text. */
+  /** Writes `text` as a bulk string in UTF-8. */
   text(text: string): void {
     this.bulk(utf8(text));
   }
 
-  /** A missing value. */
+  /** Writes the null reply that stands for a missing value. */
   nullBulk(): void {
     this.#out.ascii(this.protocolVersion === 3 ? "_\r\n" : "$-1\r\n");
   }
 
-  /** A missing list. */
+  /** Writes the null reply that stands for a missing array. */
   nullArray(): void {
     this.#out.ascii(this.protocolVersion === 3 ? "_\r\n" : "*-1\r\n");
   }
 
-  /** `count` items follow. */
+  /** Begins an array. The caller writes the `count` items next. */
   arrayHeader(count: number): void {
     this.#number("*", count);
   }
 
-  /** `count` pairs follow. In RESP2 an array with twice as many items. */
+  /** Begins a map of `count` pairs. In RESP2, a map is an array with twice as many items. */
   mapHeader(count: number): void {
     if (this.protocolVersion === 3) this.#number("%", count);
     else this.#number("*", count * 2);
   }
 
-  /** A set of `count` items follows. In RESP2 an array. */
+  /** Begins a set, or in RESP2 an array. The caller writes the `count` members next. */
   setHeader(count: number): void {
     this.#number(this.protocolVersion === 3 ? "~" : "*", count);
   }
 
-  /** In RESP2 the integers 1 and 0. */
+  /** RESP2 has no booleans, so its clients get the integer 1 or 0. */
   boolean(value: boolean): void {
     if (this.protocolVersion === 3) this.#out.ascii(value ? "#t\r\n" : "#f\r\n");
     else this.integer(value ? 1 : 0);
   }
 
-  /** A message that is no reply. In RESP2 an array. */
+  /** Begins a push message, such as a Pub/Sub message. RESP2 clients get an array. */
   pushHeader(items: number): void {
     this.#number(this.protocolVersion === 3 ? ">" : "*", items);
   }
 
-  /** In RESP2 a bulk string. */
+  /** RESP2 has no doubles, so its clients get a bulk string. */
   double(value: number, text = formatDouble(value)): void {
     if (this.protocolVersion === 3) this.#out.ascii(`,${text}\r\n`);
     else this.text(text);
   }
 
-  /** Text for people, for example of INFO. In RESP2 a bulk string. `format`: three letters. */
+  /**
+   * Writes human-readable text, such as the output of INFO. RESP2 clients get a bulk string. `format` is
+   * RESP3's three-letter format code.
+   */
   verbatim(text: string | Uint8Array, format = "txt"): void {
     const encoded = typeof text === "string" ? utf8(text) : text;
     if (this.protocolVersion === 2) {
@@ -492,7 +510,7 @@ export class RespWriter {
 
 const CRLF = 0x0d0a;
 
-/** Whether a line is ASCII without line breaks. Most are, and need no encoder. */
+/** Whether a line is ASCII without line breaks. Most lines are, and can be written without UTF-8 encoding. */
 function isPlain(text: string): boolean {
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);

@@ -89,7 +89,7 @@ import {
 import { type FeedSources, feedSources } from "./watch/feed-source.ts";
 import { Watcher, type WatchOptions } from "./watch/watcher.ts";
 
-/** As in Redis, a password alone is that of this user. */
+/** As in Redis, a client that gives a password without a user name logs in as this user. */
 const DEFAULT_USER = "default";
 const REQUEST_TIMEOUT_MS = 5000;
 const CONNECT_TIMEOUT_MS = 1000;
@@ -98,7 +98,7 @@ const SILENCE_MS = 2000;
 const SESSION_WINDOW = 1024;
 
 /**
- * A client of one cluster. Thousands of calls may run at the same time, since requests are pipelined.
+ * A client of one cluster. Thousands of requests may run at the same time, since requests are pipelined.
  * Promises reject only with `FlotillaError`. Do not change bytes that you pass in before the promise settles.
  * Returned bytes belong to the caller.
  */
@@ -137,14 +137,17 @@ export class Client {
   }
 
   /**
-   * For the commands of `flotilla` whose requests the library does not offer. The package exports `Client`
-   * only as a type.
+   * Lets the command-line tool send requests that the library does not offer. Applications cannot call this,
+   * because the package exports `Client` only as a type.
    */
   static runnerOf(client: Client): RequestRunner {
     return client.#runner;
   }
 
-  /** For `flotilla import`: `CommandRunner.pipeline` for commands on the shard of `key`. */
+  /**
+   * Sends `commands` as one pipeline to the leader of the shard of `key` (see `CommandRunner.pipeline`).
+   * `flotilla import` uses this.
+   */
   static async pipeline(
     client: Client,
     key: Uint8Array,
@@ -157,7 +160,10 @@ export class Client {
     }
   }
 
-  /** For the prompt: a Redis connection with the client's user and keyspace, which the caller owns. */
+  /**
+   * Opens a Redis connection with the client's user and keyspace, for the interactive prompt of the
+   * command-line tool. The caller must close it.
+   */
   static openRedisConnection(
     client: Client,
     route: Route,
@@ -184,8 +190,8 @@ export class Client {
       const { code, message } = runner.connectFailure ?? (error as FlotillaError);
       runner.close();
       const where = options.addresses.join(", ");
-      // The error gets no `cause`. The message already includes its text, and programs would print it with
-      // the client's internal stack.
+      // The new error has no `cause`, because its message already includes the original one. Programs would
+      // also print a cause with the client's internal stack trace.
       throw atCaller(
         new FlotillaError(code, `cannot connect to a cluster at ${where}: ${message}`, "notDone"),
         site,
@@ -241,9 +247,9 @@ export class Client {
   }
 
   /**
-   * Sets the size limit of a keyspace of the mode `raft`, or removes it with `null`. An evicting limit below
-   * the present size deletes keys at once. The name may be that of a Redis database, 0 to 15, even before its
-   * first use.
+   * Sets the size limit of a keyspace of the mode `raft`, or removes it with `null`. If `whenFull` allows
+   * eviction and the keyspace is already above the limit, keys are deleted at once. The name may be that of a
+   * Redis database, 0 to 15, even before its first use.
    */
   limitKeyspace(
     name: string,
@@ -253,8 +259,8 @@ export class Client {
   }
 
   /**
-   * The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. It is empty while all
-   * nodes are older than 0.5.0.
+   * The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. The list is empty
+   * while all nodes are older than 0.5.0.
    */
   keyspaceUsage(): Promise<readonly KeyspaceUsage[]> {
     return currentUsage(
@@ -270,7 +276,7 @@ export class Client {
     return dropKeyspace(this.#runner, name);
   }
 
-  /** The value of `key`; `undefined`: there is no such key. */
+  /** Returns the value of `key`, or `undefined` if the key does not exist. */
   get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
     return this.#get(key, options, VALUE);
   }
@@ -296,8 +302,8 @@ export class Client {
   }
 
   /**
-   * Sets `key`. `false`: the condition did not hold, and nothing was written. Rejects with BAD_REQUEST if the
-   * options are invalid.
+   * Sets `key`. Returns `false`, and writes nothing, if `options.condition` does not hold. Rejects with
+   * BAD_REQUEST if the options are invalid.
    */
   put(key: Bytes, value: Bytes, options?: PutOptions & WriteOptions): Promise<boolean> {
     const keyBytes = toBytes(key);
@@ -322,24 +328,24 @@ export class Client {
   }
 
   /**
-   * In how many milliseconds `key` expires, by the clock of its shard's leader. Infinity: it never does;
-   * `undefined`: there is no such key.
+   * Returns the milliseconds until `key` expires, by the clock of its group's leader. Returns `Infinity` if
+   * the key never expires, and `undefined` if it does not exist.
    */
   ttl(key: Bytes, options?: ReadOptions): Promise<number | undefined> {
     return this.#ttl(key, "left", options);
   }
 
   /**
-   * When `key` expires, in milliseconds since the Unix epoch. Infinity: never; `undefined`: there is no such
-   * key.
+   * Returns the time at which `key` expires, in milliseconds since the Unix epoch. Returns `Infinity` if the
+   * key never expires, and `undefined` if it does not exist.
    */
   expiresAt(key: Bytes, options?: ReadOptions): Promise<number | undefined> {
     return this.#ttl(key, "at", options);
   }
 
   /**
-   * Makes `key` expire `ttlMs` milliseconds from now, or at the time `{ expiresAtMs }`. `false`: there is no
-   * such key.
+   * Makes `key` expire `ttlMs` milliseconds from now, or at the time `{ expiresAtMs }`. Returns `false` if
+   * the key does not exist.
    */
   expire(key: Bytes, ttlMs: number | Omit<ExpiryOptions, "keepTtl">): Promise<boolean> {
     const change = expiryOf(typeof ttlMs === "number" ? { ttlMs } : ttlMs);
@@ -350,12 +356,12 @@ export class Client {
     return this.#expire(key, change.expiry, change.expiryMs, ANY_DEADLINE);
   }
 
-  /** Removes the deadline of `key`. `false`: it has none, or there is no such key. */
+  /** Removes the deadline of `key`. Returns `false` if the key has no deadline or does not exist. */
   persist(key: Bytes): Promise<boolean> {
     return this.#expire(key, "clear", 0, { ...ANY_DEADLINE, ifSome: true });
   }
 
-  /** Deletes `key`. `false`: there was no such key. */
+  /** Deletes `key`. Returns `false` if the key did not exist. */
   delete(key: Bytes, options?: WriteOptions): Promise<boolean> {
     const bytes = toBytes(key);
     return this.#write({ kind: "delete", stamp: NO_SESSION, key: bytes }, bytes, BOOLEAN, options);
@@ -363,7 +369,7 @@ export class Client {
 
   /**
    * Adds `delta` (default 1) to the decimal integer in `key`, and returns the sum. A missing key counts as 0.
-   * Rejects with NOT_AN_INTEGER if the value or the sum is no integer of 64 bits.
+   * Rejects with NOT_AN_INTEGER if the value or the sum is not a 64-bit integer.
    */
   increment(key: Bytes, delta: bigint | number = 1n, options?: WriteOptions): Promise<bigint> {
     const bytes = toBytes(key);
@@ -376,8 +382,9 @@ export class Client {
   }
 
   /**
-   * Sets `key` to `value` if its value is `expected`. `undefined` stands for a missing key in both, so this
-   * can also create and delete. `false`: the value was another one, and nothing was written.
+   * Sets `key` to `value` if its value is `expected`. In both arguments, `undefined` stands for a missing
+   * key, so this method can also create and delete keys. Returns `false`, and writes nothing, if the current
+   * value differs from `expected`.
    */
   compareAndSet(key: Bytes, expected: Bytes | undefined, value: Bytes | undefined): Promise<boolean> {
     const bytes = toBytes(key);
@@ -401,15 +408,19 @@ export class Client {
 
   /**
    * Runs `body` as a serializable transaction, and returns its result. If another write changes a key that
-   * `body` has read, it runs again, so it must have no other effects. If it throws, nothing is written.
+   * `body` has read, `body` runs again, so it must have no side effects. If `body` throws, nothing is
+   * written.
    */
   transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T> {
     return runTransaction(this.#keys, this.#runner, body, options as ParsedTransactionOptions | undefined);
   }
 
   /**
-   * Waits for the lock `name`, and renews it until it is released: `await using lock = await
-   * store.lock("report")`.
+   * Waits for the lock `name`, and renews it until it is released.
+   *
+   * ```ts
+   * await using lock = await store.lock("report");
+   * ```
    */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     return await new LockRequest(this, this.#runner, name, options).acquire();
@@ -421,8 +432,8 @@ export class Client {
   }
 
   /**
-   * Sets all `entries`. With `atomic`, all are set or none. Otherwise that holds for the entries of each
-   * shard: an error may leave some shards written, and says how many.
+   * Sets all `entries`. With `atomic`, either all are set or none. Without it, only the entries within one
+   * shard are set atomically: after an error, some shards may be written, and the error says how many.
    */
   async batch(entries: Iterable<readonly [key: Bytes, value: Bytes]>, options?: BatchOptions): Promise<void> {
     const all = toEntries(entries);
@@ -447,8 +458,9 @@ export class Client {
   }
 
   /**
-   * Sets any number of entries. Unlike `batch`, it splits what is too large for one request, so even the
-   * entries of one shard may not be set together. An error may leave some shards written, and says how many.
+   * Sets any number of entries. Unlike `batch`, this method splits the entries of a shard if they are too
+   * large for one request, so they may not be set atomically. After an error, some shards may be written, and
+   * the error says how many.
    */
   putMany(entries: Iterable<readonly [key: Bytes, value: Bytes]>): Promise<void> {
     return putMany(this.#keys, toEntries(entries));
@@ -460,8 +472,9 @@ export class Client {
   }
 
   /**
-   * The entries of all shards in the byte order of their keys, fetched as the caller gets to them. Without
-   * `snapshot` they are not from one moment. To continue later or after an error, scan `after` the last key.
+   * Iterates over the keys and values of all shards in the byte order of the keys, and fetches them on
+   * demand. Without `snapshot`, the results do not reflect a single point in time. To continue later or after
+   * an error, pass the last key as `after`.
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
     return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
@@ -469,11 +482,12 @@ export class Client {
 
   /**
    * Follows the changes of one `key`, of the keys with a `prefix`, or of all keys. The events of a key come
-   * in order, once and without gaps, also across failovers.
+   * in order, once and without gaps, even across failovers.
    *
    * ```ts
-   * for await (const event of store.watch({ prefix: "config/" })) console.log(event.kind, event.keyText,
-   * event.valueText);
+   * for await (const event of store.watch({ prefix: "config/" })) {
+   *   console.log(event.kind, event.keyText, event.valueText);
+   * }
    * ```
    */
   watch(options?: WatchOptions): Watcher {
@@ -483,8 +497,8 @@ export class Client {
   /**
    * Runs a Redis command in this client's keyspace, as in `command(["HSET", "user:1", "name", "Ada"])`.
    * Strings of the reply are text, and maps are objects. An error reply rejects, with Redis' text as the
-   * message. A blocking command waits as long as it asks for. Commands that change the state of a connection,
-   * such as MULTI and SUBSCRIBE, are refused.
+   * message. A blocking command waits for the timeout in its arguments. Commands that change the state of a
+   * connection, such as MULTI and SUBSCRIBE, are refused.
    */
   async command<Reply = TextReply>(
     args: readonly CommandArgument[],
@@ -536,13 +550,13 @@ export class Client {
 
   /**
    * Creates or changes a user by the rules of Redis' ACL SETUSER, for example `["on", ">password", "~app:*",
-   * "+@read"]`. Rejects with BAD_REQUEST if one is invalid.
+   * "+@read"]`. Rejects with BAD_REQUEST if a rule is invalid.
    */
   async setUser(name: string, rules: readonly string[]): Promise<void> {
     await this.#runner.run({ kind: "changeUser", user: name, rules, forwarded: false }, BOOLEAN, "any");
   }
 
-  /** Deletes a user. Resolves with whether there was one. */
+  /** Deletes a user. Returns whether the user existed. */
   deleteUser(name: string): Promise<boolean> {
     return this.#runner.run(
       { kind: "changeUser", user: name, rules: undefined, forwarded: false },
@@ -564,8 +578,8 @@ export class Client {
 
   /**
    * Lifts or restores the cluster's requirement of authentication or TLS. Each node enforces a lifted
-   * requirement until it is restarted with `--no-require-auth` or `--no-require-tls`. Restoring rejects with
-   * BAD_REQUEST unless all members enforce it.
+   * requirement until it is restarted with `--no-require-auth` or `--no-require-tls`. Restoring a requirement
+   * rejects with BAD_REQUEST unless all members already enforce it.
    */
   async setRequirement(name: "auth" | "tls", isRequired: boolean): Promise<void> {
     await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
@@ -589,9 +603,9 @@ export class Client {
   }
 
   /**
-   * Sets the number of voters of every Raft group. Resolves when that is committed, before the replicas move,
-   * with warnings: for example, that the groups will split permanently. `dryRun` changes nothing, and returns
-   * the same warnings.
+   * Sets the number of voters of every Raft group. Resolves when the change is committed, before the replicas
+   * move. The result lists warnings, for example that the groups will split permanently. `dryRun` changes
+   * nothing, and returns the same warnings.
    */
   async setReplicas(
     replicas: number,
@@ -634,18 +648,18 @@ export class Client {
   }
 
   /**
-   * Adds a learner of `shard` (default: of every shard) on `node`. It serves stale reads, and stays a learner
-   * until it is promoted or removed, or the node is drained. Resolves when the shard's leader has begun to
-   * send it the data.
+   * Adds a learner of `shard` (default: of every shard) on `node`. The learner serves stale reads, and stays
+   * a learner until it is promoted or removed, or the node is drained. Resolves when the group's leader has
+   * begun to send data to the learner.
    */
   addReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("add", node, options.shard);
   }
 
   /**
-   * Makes the learner of `shard` (default: of every shard) on `node` a voter, once it has caught up. It
-   * replaces another voter if the shard has enough. Resolves when it is a voter. The cluster may still move
-   * voters later to balance them.
+   * Makes the learner of `shard` (default: of every shard) on `node` a voter, once it has caught up. If the
+   * group already has enough voters, the new voter replaces one of them. Resolves when the promotion is
+   * complete. The cluster may still move voters later to balance them.
    */
   promoteReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("promote", node, options.shard);
@@ -660,16 +674,16 @@ export class Client {
   }
 
   /**
-   * Removes the replica of `shard` on `node`; another node replaces a voter. Without `shard` it removes all
-   * learners on `node` (`drainNode` also moves the voters).
+   * Removes the replica of `shard` on `node`. If that replica is a voter, another node takes its place.
+   * Without `shard`, removes all learners on `node` (`drainNode` also moves the voters).
    */
   removeReplica(node: string, options: { readonly shard?: number } = {}): Promise<boolean> {
     return this.#changeReplica("remove", node, options.shard);
   }
 
   /**
-   * The current and planned moves of replicas. The cluster moves replicas by itself; without `dryRun` it
-   * looks for necessary moves at once.
+   * Returns the current and planned moves of replicas. The cluster rebalances automatically; unless `dryRun`
+   * is set, this method makes it look for necessary moves at once.
    */
   rebalance(options: { readonly dryRun?: boolean } = {}): Promise<PlacementStatus> {
     return this.#runner.run(
@@ -723,7 +737,7 @@ export class Client {
     );
   }
 
-  /** Where the leader's engine looks for `key`, and what it finds. */
+  /** Reports where the leader's storage engine looks for `key`, and what it finds there. */
   explain(key: Bytes, options?: ReadOptions): Promise<KeyExplanation> {
     const bytes = toBytes(key);
     const consistency = options?.consistency ?? "linearizable";
@@ -742,15 +756,16 @@ export class Client {
   }
 
   /**
-   * Makes the node at `address` exclude the nodes `lost` permanently, and continue `groups` (0: the system
-   * group, otherwise a shard's number plus 1) from its own replicas alone. `cli recover` chooses the groups
-   * so that no data is lost that a surviving node still has.
+   * Recovers groups that have lost their majority. The node at `address` excludes the nodes `lost`
+   * permanently, and continues each of `groups` from its own replica alone. Group 0 is the system group; any
+   * other id is the group's first shard plus 1. `cli recover` chooses the groups so that it keeps all data
+   * that a surviving node has.
    */
   recover(address: string, lost: readonly NodeId[], groups: readonly number[]): Promise<boolean> {
     return this.#runner.run({ kind: "recover", lost, groups: groups.map(groupId) }, BOOLEAN, { address });
   }
 
-  /** Closes all connections. Current and later calls fail. */
+  /** Closes all connections. Pending and later requests fail. */
   close(): void {
     this.#commands.close();
     this.#runner.close();

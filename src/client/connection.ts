@@ -1,11 +1,11 @@
 /**
- * The client's connection to a node. It connects at the first request, and again at the next request after it
- * was lost. Requests are pipelined: those of one turn of the event loop are sent together, and answers arrive
- * in any order.
+ * The client's connection to a node. It is opened for the first request, and after a failure reopened for the
+ * next request. Requests are pipelined: those of one turn of the event loop are sent together, and responses
+ * arrive in any order.
  *
- * A node whose process hangs or whose host is gone looks like a slow one. So the connection pings a node that
- * is silent while calls wait. After `quietMs` of silence, calls that another node can serve are sent there.
- * After `silenceMs` the connection counts as lost.
+ * A node whose process hangs or whose host is gone looks like a slow node. So the connection pings a node
+ * that is silent while requests wait. After `quietMs` of silence, requests that another node can serve are
+ * sent there. After `silenceMs` the connection counts as lost.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
@@ -27,17 +27,19 @@ import { parseAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
-/** Receives the results of calls, and the events of connections. */
+/** Receives the results of requests, and the events of connections. */
 export interface ConnectionOwner {
   answered(pending: PendingRequest, response: ClientResponse): void;
-  /** The connection failed. `sent`: the node may have received the request; `false`: it was never sent. */
+  /**
+   * The connection failed. If `sent` is true, the node may have received the request; otherwise it has not.
+   */
   undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
   /**
    * `address` has been silent for `quietMs`. The owner may `forget` the request here and send it to another
    * node.
    */
   quiet(pending: PendingRequest, address: string): void;
-  /** The node has sent a new topology to a subscriber. */
+  /** The node has pushed a new topology, because this client has subscribed to topology changes. */
   pushed(response: ClientResponse, address: string): void;
   /** The request cannot be encoded. */
   unsendable(pending: PendingRequest, error: ProtocolError): void;
@@ -58,28 +60,28 @@ export interface ConnectionOptions {
   readonly connectTimeoutMs: number;
   readonly quietMs: number;
   readonly silenceMs: number;
-  /** How the client proves its identity on each connection; `undefined`: it does not. */
+  /** The credentials that the client sends on each connection, or `undefined` if it does not authenticate. */
   readonly login?: Omit<Authenticate, "kind"> | undefined;
 }
 
-/** After a failure, calls fail at once for this long, instead of trying to connect again. */
+/** For this long after a connection failure, requests fail at once instead of causing a reconnect. */
 const RECONNECT_AFTER_MS = 40;
 /**
- * While an attempt to connect is not answered, another one begins this often. The operating system repeats a
- * lost first packet only after a second, and then less and less often, so it notices late that a cut link
- * works again.
+ * While an attempt to connect is unanswered, a parallel attempt starts at this interval. TCP retransmits a
+ * lost SYN only after a second, and then backs off, so one attempt would notice late that the network works
+ * again.
  */
 const REDIAL_MS = 250;
 /** The weight of the latest measurement in the average round trip time. */
 const ROUND_TRIP_WEIGHT = 0.2;
 const REST_MS = 1000;
 const REQUEST_IDS = 2 ** 32;
-/** Checking a password may take this many times as long as connecting. */
+/** The timeout for authentication is this multiple of `connectTimeoutMs`. */
 const LOGIN_TIMES = 5;
-/** Other requests begin with the next id. */
+/** The request id of the login. The ids of other requests begin at 1. */
 const LOGIN_ID = 0;
 
-/** What a connection needs of the outside world. */
+/** The parts of the environment that a connection uses. */
 export interface ConnectionEnv {
   readonly clock: Clock;
   readonly transport: Pick<Transport, "connect">;
@@ -92,13 +94,13 @@ export class NodeConnection implements ConnectionHandler {
   readonly #owner: ConnectionOwner;
   #state: "none" | "connecting" | "authenticating" | "ready" | "closed" = "none";
   #connection: Connection | undefined;
-  /** The attempts to connect, until one of them succeeds. */
+  /** The parallel attempts to connect. When one succeeds, the others are closed. */
   #attempts: Connection[] = [];
   /** Requests to be sent when the connection is ready. */
   #waiting = new Set<PendingRequest>();
   #pending = new Map<number, PendingRequest>();
   #nextRequestId = 0;
-  /** The request id under which the node sends new topologies; -1: there is no subscription. */
+  /** The request id under which the node pushes new topologies, or -1 without a subscription. */
   #subscriptionId = -1;
   readonly #writer = new ByteWriter();
   #flushing = false;
@@ -107,11 +109,11 @@ export class NodeConnection implements ConnectionHandler {
   #connectTimer: Timer | undefined;
   #redialTimer: Timer | undefined;
   #silenceTimer: Timer | undefined;
-  /** How long the node has been silent while calls wait. */
+  /** How long the node has been silent while requests were waiting. */
   #silentMs = 0;
   /**
-   * Set while only watchers are waiting. The next check for silence then comes after `REST_MS`, which is
-   * later than usual.
+   * Set while all pending requests are long polls of watchers. The next check for silence then comes after
+   * `REST_MS`, which is later than usual.
    */
   #isResting = false;
   #quiet = false;
@@ -119,7 +121,7 @@ export class NodeConnection implements ConnectionHandler {
   #queuedBytes = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
   #roundTripMs: number | undefined;
-  /** The request id of the read that measures the round trip; -1: none. */
+  /** The request id of the read whose round-trip time is being measured, or -1 if there is none. */
   #measuredId = -1;
   #measuredMs = 0;
   #failure: Error = new Error("never tried");
@@ -132,8 +134,8 @@ export class NodeConnection implements ConnectionHandler {
   }
 
   /**
-   * Whether the last attempt to connect failed, the connection was lost, or the node is silent. Others should
-   * be asked first.
+   * Whether the last attempt to connect failed, the connection was lost, or the node is silent. If so, the
+   * client should prefer other nodes.
    */
   get isDown(): boolean {
     return this.#quiet || (this.#state !== "ready" && this.#failedMs !== Number.NEGATIVE_INFINITY);
@@ -158,17 +160,20 @@ export class NodeConnection implements ConnectionHandler {
     return failure.code === "ECONNREFUSED" ? NOT_LISTENING : undefined;
   }
 
-  /** The recent average time of reads, which includes the node's queues; `undefined`: not measured. */
+  /**
+   * The moving average of the round-trip time of reads, including the time in the node's queues. It is
+   * `undefined` before the first measurement.
+   */
   get roundTripMs(): number | undefined {
     return this.#roundTripMs;
   }
 
-  /** The number of unanswered calls. */
+  /** The number of unanswered requests, including those that were not sent yet. */
   get waiting(): number {
     return this.#pending.size + this.#waiting.size;
   }
 
-  /** Tries to connect again if the connection was lost. Until that succeeds, the node stays down. */
+  /** Tries to connect again if the connection was lost. `isDown` stays true until that succeeds. */
   revive(): void {
     if (this.#state === "none") this.#connect();
   }
@@ -195,14 +200,14 @@ export class NodeConnection implements ConnectionHandler {
     return this.#pending.get(pending.requestId) === pending;
   }
 
-  /** Ignores the answer to a request. */
+  /** Stops tracking a request. If a response to it still arrives, the response is ignored. */
   forget(pending: PendingRequest): void {
     if (this.has(pending)) this.#pending.delete(pending.requestId);
     else this.#waiting.delete(pending);
     pending.connection = undefined;
   }
 
-  /** Closes the connection forever, without calling the owner for its unanswered calls. */
+  /** Closes the connection permanently, without notifying the owner of unanswered requests. */
   close(): void {
     const wasReady = this.#state === "ready";
     this.#state = "closed";
@@ -281,7 +286,10 @@ export class NodeConnection implements ConnectionHandler {
     for (const attempt of attempts) attempt.destroy();
   }
 
-  /** The bytes after the reply, if the reply is complete and the node accepts. */
+  /**
+   * Parses the node's reply to the preamble, and returns the bytes that follow the reply. Returns `undefined`
+   * if the reply is incomplete or malformed, or if the node refuses the connection.
+   */
   #readPreambleReply(bytes: Uint8Array): Uint8Array | undefined {
     const all = this.#preambleReply.length === 0 ? bytes : concatBytes([this.#preambleReply, bytes]);
     const reply = parsePreambleReply(all, 0);
@@ -309,7 +317,8 @@ export class NodeConnection implements ConnectionHandler {
 
   #authenticate(login: Omit<Authenticate, "kind">): void {
     this.#state = "authenticating";
-    // A busy node takes a while to check a password. Another node would be no faster.
+    // A busy node takes a while to check a password, and another node would be no faster. So stop the timer
+    // that would send the waiting requests elsewhere, and allow a longer timeout.
     this.#stopTimers();
     this.#failConnectingAfter(LOGIN_TIMES * this.#options.connectTimeoutMs);
     encodeRequest(this.#writer, { kind: "authenticate", ...login }, LOGIN_ID);
@@ -318,8 +327,8 @@ export class NodeConnection implements ConnectionHandler {
   }
 
   /**
-   * Handles the response to the login. A retry cannot fix a wrong password, so in that case all waiting calls
-   * fail with the node's error.
+   * Handles the response to the login. A retry cannot fix a wrong password, so in that case all waiting
+   * requests fail with the node's error.
    */
   #readLogin(frame: Frame): void {
     const response = decodeResponse(frame);
@@ -349,8 +358,8 @@ export class NodeConnection implements ConnectionHandler {
     try {
       encodeRequest(this.#writer, pending.request, requestId);
     } catch (error) {
-      // Checked arguments can still fail, for example if the caller has transferred their buffer to a worker
-      // since.
+      // Encoding can fail even for validated arguments, for example if the caller has since transferred their
+      // buffer to a worker.
       this.#owner.unsendable(
         pending,
         error instanceof ProtocolError ? error : new ProtocolError("BAD_REQUEST", String(error)),
@@ -397,7 +406,9 @@ export class NodeConnection implements ConnectionHandler {
     while ((this.#state === "ready" || this.#state === "authenticating") && this.#readFrame());
   }
 
-  /** `false`: there is no complete frame. */
+  /**
+   * Handles the next frame. Returns `false` if no complete frame has arrived, or if the frame is malformed.
+   */
   #readFrame(): boolean {
     let pending: PendingRequest | undefined;
     let response: ClientResponse;
@@ -410,7 +421,7 @@ export class NodeConnection implements ConnectionHandler {
       }
       pending = this.#pending.get(frame.requestId);
       if (frame.requestId === this.#measuredId) this.#measured();
-      // The request was forgotten, or this answers a ping.
+      // Ignore the response to a ping, or to a request that `forget` has removed.
       if (pending === undefined && frame.requestId !== this.#subscriptionId) return true;
       response = decodeResponse(frame);
       this.#pending.delete(frame.requestId);
@@ -434,8 +445,8 @@ export class NodeConnection implements ConnectionHandler {
   #watchForSilence(): void {
     const { quietMs, silenceMs } = this.#options;
     const intervalMs = Math.min(quietMs, silenceMs) / 2;
-    // Watchers wait all the time, so a node that has only their calls gets fewer pings, as long as it answers
-    // them.
+    // A watcher always has a request pending. If only watchers are waiting, ping the node less often, as long
+    // as it answers the pings.
     this.#isResting = this.#silentMs === 0 && !this.#quiet && this.#hasOnlyWatchers();
     this.#silenceTimer = this.#env.clock.timer(this.#isResting ? REST_MS : intervalMs, () => {
       this.#silenceTimer = undefined;

@@ -9,12 +9,13 @@
  * - any write to a leaderless keyspace except an increment: if an earlier attempt arrives late, it loses
  *   against all later writes.
  *
- * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know
- * of a split yet, it asks a group, which answers CROSS_SHARD. Only after that answer may the client send the
- * request to the coordinator instead. The group's session has stored the answer, so no delayed attempt can
- * run there as well.
+ * An atomic request whose keys belong to several groups goes to the coordinator. A client that has not yet
+ * learned of a split sends the request to one group, which responds with CROSS_SHARD. Only after that
+ * response may the client resend the request to the coordinator. The group's session has stored the response,
+ * so a delayed attempt cannot also run in the group.
  *
- * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
+ * Every request is in the list of deadlines until it ends, so each promise settles, whatever the network
+ * does.
  */
 
 import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
@@ -56,7 +57,7 @@ import { type SessionOwner, ShardSession } from "./session.ts";
 import { TopologyCache } from "./topology-cache.ts";
 import { WriteWindow } from "./write-window.ts";
 
-/** What a client needs of the outside world. */
+/** The parts of the environment that a client uses. */
 export interface ClientEnv extends ConnectionEnv {
   readonly random: Random;
 }
@@ -65,7 +66,7 @@ export interface ClientEnv extends ConnectionEnv {
 export interface ClientCounts {
   /** Requests on keys and shards since the client was opened. */
   readonly requests: number;
-  /** How many of them were answered with NOT_LEADER. */
+  /** The number of requests that got at least one NOT_LEADER response. */
   readonly redirected: number;
 }
 
@@ -84,8 +85,8 @@ export interface RunnerOptions {
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
 /**
- * A parked call waits for `LeaderSearch` to find its leader. After this time it retries anyway, because a
- * node may forward it.
+ * When many requests lack a leader, most stop retrying until `LeaderSearch` finds one. After this time they
+ * retry anyway, because a node may be able to forward them.
  */
 const PARKED_MS = 2000;
 /**
@@ -94,23 +95,24 @@ const PARKED_MS = 2000;
  */
 const REDIRECTS_AT_ONCE = 3;
 /**
- * After this many redirects to a leader that the client cannot reach, a failover would have ended. So only
- * this client has lost the leader, and it asks the redirecting node to forward its requests.
+ * After this many redirects to a leader that the client cannot reach, a failover would have ended. So the
+ * leader is probably alive and unreachable only from this client, and the client asks the redirecting node to
+ * forward its requests.
  */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more than this many unanswered calls may just be busy, so the requests stay with it
- * until another leader is known. Otherwise followers would redirect them back, and each stall would double
- * the leader's work.
+ * A silent leader with more than this many unanswered requests may just be busy, so the client does not
+ * resend them until it knows another leader. Otherwise followers would redirect the requests back, and each
+ * stall would double the leader's work.
  */
 const BACKLOG_CALLS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
-/** While other nodes serve the client, it tries this often to reach the nodes that are down. */
+/** The interval at which the client tries to reconnect to nodes that are down, while other nodes serve it. */
 const REVIVE_EVERY_MS = 500;
 /**
- * While a node forwards, the interval doubles up to this limit: the other addresses may never become
- * reachable.
+ * While a node forwards the client's requests, the interval between reconnects doubles up to this limit,
+ * because the other nodes may never be reachable from this client.
  */
 const REVIVE_EVERY_MS_MAX = 30_000;
 
@@ -124,12 +126,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
   /**
-   * The unanswered requests for sessions. Writes that wait for a session report the problems of its request.
+   * The unanswered `openSession` requests. A write that times out while it waits for its session reports why
+   * the session could not be opened.
    */
   readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;
   /**
-   * The node that sends the topology whenever it changes. One is enough, since redirects correct the rest.
+   * The address of the node that pushes topology changes to this client. One node is enough, because
+   * redirects correct whatever that node misses.
    */
   #subscribedAt: string | undefined;
   #refreshedMs = Number.NEGATIVE_INFINITY;
@@ -143,7 +147,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #replicaChoice = new ReplicaChoice();
   /** The cluster's time, as learned from the topology and from the responses of leaderless keyspaces. */
   readonly #time = new ClusterTime();
-  /** By shard: the limit on writes in flight to leaderless keyspaces. */
+  /** Limits the writes in flight to leaderless keyspaces. There is one window for each shard. */
   readonly #windows: (WriteWindow | undefined)[] = [];
   #routed = 0;
   #misrouted = 0;
@@ -260,8 +264,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * The leader of a slot. If that is down or has just `failed`, another node, preferably one that this client
-   * has reached before.
+   * Returns the address of the leader of `slot`. If the leader is unknown, down or equal to `failed`, returns
+   * another node, preferably one that this client has reached before.
    */
   addressFor(slot: number, failed: string | undefined): string {
     const isUsable = (address: string): boolean => address !== failed && this.#isUsable(address);
@@ -291,7 +295,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     for (const listener of this.onClose) listener();
   }
 
-  // The events of connections.
+  // The methods of `ConnectionOwner`, which connections call.
 
   answered(pending: PendingRequest, found: ClientResponse): void {
     const response = asExpected(found, pending.answer.kind);
@@ -309,7 +313,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#retryLater(pending);
     } else if (response.kind === pending.answer.kind) {
       this.#settle(pending);
-      // The pages of a snapshot take the same route as the request that opened it.
+      // Record the address that served the snapshot, because its pages must be requested through the same
+      // address.
       pending.resolve(
         pending.answer.pick(response.kind === "snapshot" ? { ...response, address } : response),
       );
@@ -341,8 +346,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   quiet(pending: PendingRequest, address: string): void {
     if (pending.settled || pending.address !== undefined) return;
     const isSent = pending.connection!.has(pending);
-    // The change may revoke the caller's own permission, as creating the first user does. A second attempt
-    // would then be denied.
+    // Do not resend a `changeUser`. It may revoke the caller's own permission, as creating the first user
+    // does, and a second attempt would then be denied.
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
@@ -383,7 +388,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #learn(topology: Topology | undefined): void {
     if (topology !== undefined) {
       this.#time.heard(topology.timeMs ?? 0, this.#env.clock.nowMs());
-      // Another cluster does not know the sessions of this one.
+      // `replace` returns true if the topology is that of another cluster, where the old sessions do not
+      // exist.
       if (this.#topology.replace(topology)) this.#sessions = [];
       this.#closeOldConnections();
     }
@@ -391,7 +397,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#retryFound();
   }
 
-  /** Closes the connections to nodes that have left the cluster, unless they have unanswered calls. */
+  /** Closes the connections to nodes that have left the cluster, unless they have unanswered requests. */
   #closeOldConnections(): void {
     const { addresses } = this.#topology;
     for (const [address, connection] of this.#connections) {
@@ -403,7 +409,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     }
   }
 
-  // The requests of sessions.
+  // The methods of `SessionOwner`, which sessions call.
 
   openSession(session: ShardSession): void {
     const slot = Math.ceil((session.shard * SLOTS) / this.#topology.shards);
@@ -478,8 +484,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #dispatch(pending: PendingRequest): void {
-    // `close` fails the requests one by one, and each may release a request that was waiting for it. Do not
-    // send that call.
+    // `close` fails the requests one by one. Each failure may admit a request that was waiting for room in a
+    // window, and that request must not be sent.
     if (this.#closed) return;
     pending.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
@@ -504,8 +510,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent`: the other
-   * nodes may not be able to serve the client, because they are cut off from the majority.
+   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent` skips the
+   * usual interval. It is set for retries, because the reachable nodes may be cut off from the majority.
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
@@ -527,7 +533,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   #setForwarding(address: string, forward: boolean): void {
     const request = { kind: "topology", known: this.#topology.view, subscribe: false, forward } as const;
-    // If this fails, the redirected calls report their own errors.
+    // A failure can be ignored, because the redirected requests report their own errors.
     this.run(request, SHARDED_TOPOLOGY, { address }).then(
       (topology) => this.#learn(topology),
       () => undefined,
@@ -538,7 +544,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (pending.address !== undefined) return pending.address;
     if (pending.slot >= 0) {
       const shard = this.#shardOf(pending);
-      // After a redirect the leader is asked.
+      // A request that any replica can serve also goes to the leader once it has been redirected.
       const address =
         isForAnyReplica(pending) && pending.redirects === 0
           ? this.#replicaChoice.choose(this.#topology.replicasOf(shard), this.#stateOf, pending.refusedBy)
@@ -578,7 +584,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       pending.address === undefined &&
       first !== address
     ) {
-      // Only the node on the client's own machine accepts the first user. That node has served the topology.
+      // A node lets only clients on its own machine create the first user. So retry at the node that has
+      // served the topology, which has already accepted this client.
       this.#connectionTo(first).send(pending);
       return;
     }
@@ -600,14 +607,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (error === "SESSION_EXPIRED" && pending.session !== undefined && !pending.mayHaveHappened) {
       // This write did not happen, so it can start again with a new session.
       if ("stamp" in pending.request) pending.session.expired(pending.request.stamp.session);
-      // If more clients write than a shard remembers sessions, each new session ends another client's. So
-      // only the first retry is immediate.
+      // If there are more writing clients than a shard keeps sessions, each new session evicts that of
+      // another client. So only the first retry is immediate.
       if (pending.attempts === 1) this.#admit(pending);
       else this.#retryLater(pending, this.#admitAgain);
       return;
     }
-    // Nodes before version 0.4.0 also say UNAVAILABLE if they have forwarded an administrative change and got
-    // no answer.
+    // UNAVAILABLE normally means that nothing was done. But nodes before version 0.4.0 also return it if they
+    // have forwarded an administrative change and got no response.
     if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
     if (!facts.retryable || !this.#mayRetry(pending)) {
       this.#fail(pending, error);
@@ -638,7 +645,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }
-    // Followers name a dead leader until they notice its failure.
+    // Followers keep redirecting to a dead leader until they notice its failure, so do not follow that
+    // redirect.
     const isLost = leader?.isDown === true && leader.wasReady;
     if (pending.slot >= 0 && to !== undefined && to !== from && !isLost) {
       const isFound = this.#lacksLeader(pending) && this.#isUsable(to);
@@ -689,7 +697,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return leader === undefined || !this.#isUsable(leader);
   }
 
-  /** Retries the requests whose leader is known now, without the rest of their delay. */
+  /** Retries at once the waiting requests whose leader has become known. */
   #retryFound(): void {
     for (const pending of this.#search.pendingRequests) {
       if (this.#lacksLeader(pending)) continue;
@@ -708,7 +716,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #refresh(): void {
-    // An error can be ignored, since calls retry by themselves and report their own errors.
+    // An error can be ignored, since requests retry by themselves and report their own errors.
     this.refresh().catch(() => undefined);
   }
 
@@ -719,10 +727,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#giveUp(pending);
   }
 
-  /** What an expired call was waiting for. */
+  /** Describes what a request was waiting for when it timed out. */
   #lastProblem(pending: PendingRequest): Pick<PendingRequest, "problem" | "problemCode"> {
     const { connection } = pending;
-    // The error of an earlier attempt says more than the missing answer to the last one.
+    // Include the error of an earlier attempt, which is more informative than the timeout of the last
+    // attempt.
     const before = pending.problem === "" ? "" : ` (before that: ${pending.problem})`;
     if (connection?.has(pending)) {
       return { problem: `${connection.address} did not respond in time${before}`, problemCode: "TIMEOUT" };
@@ -780,7 +789,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 }
 
-/** Converts between the two kinds of response to a get. */
+/**
+ * A get is answered with either one value or siblings. Converts `response` to the `expected` one of these
+ * kinds.
+ */
 function asExpected(response: ClientResponse, expected: ClientResponse["kind"]): ClientResponse {
   if (expected === "value") return withoutSiblings(response);
   // Nodes of version 0.2.0 report a key that was never written as a missing value, even in a keyspace with
@@ -789,7 +801,7 @@ function asExpected(response: ClientResponse, expected: ClientResponse["kind"]):
   return isMissing ? { kind: "siblings", values: [], context: new Uint8Array() } : response;
 }
 
-/** Whether any replica can serve this: a stale read, or a request to a leaderless keyspace. */
+/** Whether any replica can serve the request, as is true of stale reads and of leaderless keyspaces. */
 function isForAnyReplica({ isLeaderless, request }: PendingRequest): boolean {
   return isLeaderless || ("consistency" in request && request.consistency === "stale");
 }

@@ -1,17 +1,17 @@
 /**
- * A session makes a write happen once, however often it is sent (Raft thesis §6.3). The client has one for
- * each shard that it writes to, and opens it at the first write. Writes are numbered from 1. A retry has the
- * number of the first attempt, and the shard answers it with the result that it remembers.
+ * A session makes a write happen once, however often it is sent (Raft thesis §6.3). The client has one
+ * session for each shard that it writes to, and opens it at the first write. Writes are numbered from 1. A
+ * retry has the number of the first attempt, and the shard answers it with the result that it remembers.
  *
  * The shard remembers results until the client confirms them: each write confirms all numbers below its
  * `acknowledgedBelow`. To bound that memory, at most `window` numbers may be unconfirmed. Further writes wait
- * here. If the oldest one is blocked by a lock, further writes open a new session instead, and the blocked
- * write keeps its stamp of the old one.
+ * here. If the window is full and its oldest write is blocked by a lock, further writes open a new session
+ * instead of waiting. The blocked write keeps its stamp from the old session.
  */
 import { assert } from "../lib/assert.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
-/** Sends requests for a session. */
+/** Sends requests on behalf of a session. */
 export interface SessionOwner {
   /** Asks the shard for a session, and calls `opened` or `failed` of `session` with the result. */
   openSession(session: ShardSession): void;
@@ -27,14 +27,14 @@ export class ShardSession {
   readonly shard: number;
   readonly #owner: SessionOwner;
   readonly #window: number;
-  /** 0: the session is not open. */
+  /** The session's id, or 0 while the session is not open. */
   #id = 0;
   #opening = false;
   #nextSequence = 1;
   #acknowledgedBelow = 1;
   /**
-   * For each number from `#acknowledgedBelow` on, at the index `number % #window`: `UNANSWERED`, `ANSWERED`
-   * or `BLOCKED`.
+   * A ring buffer with the state of each sequence number from `#acknowledgedBelow` on: `UNANSWERED`,
+   * `ANSWERED` or `BLOCKED`. The index is `sequence % #window`.
    */
   readonly #states: Uint8Array;
   #waiting: PendingRequest[] = [];
@@ -48,8 +48,8 @@ export class ShardSession {
   }
 
   /**
-   * Stamps a write. `false`: it waits for the session or for room in the window, and `admitted` is called
-   * later.
+   * Gives a write its stamp. Returns `false` if the write must wait for the session to open or for room in
+   * the window. In that case the owner's `admitted` is called later.
    */
   admit(pending: PendingRequest): boolean {
     pending.session = this;
@@ -76,8 +76,8 @@ export class ShardSession {
   }
 
   /**
-   * A lock of a transaction across groups blocks the request. It may be retried until its deadline, and stays
-   * unconfirmed for that long.
+   * Records that a lock of a transaction across groups blocks the request. The request may be retried until
+   * it times out, and its sequence number stays unconfirmed for that long.
    */
   blocked(pending: PendingRequest): void {
     if (this.#mark(pending, BLOCKED)) this.#drain();
@@ -101,12 +101,15 @@ export class ShardSession {
     return pendingRequests;
   }
 
-  /** The shard does not know session `id` any more. The next write opens a new one. */
+  /** Records that the shard has discarded session `id`. The next write opens a new session. */
   expired(id: number): void {
     if (this.#id === id) this.#id = 0;
   }
 
-  /** Records the state of a request's number. `false`: the request has no stamp of the current session. */
+  /**
+   * Records the state of a request's sequence number. Returns `false` if the request was not stamped by the
+   * current session.
+   */
   #mark({ request }: PendingRequest, state: number): boolean {
     if (!("stamp" in request)) return false;
     const { session, sequence } = request.stamp;

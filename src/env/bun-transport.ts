@@ -1,12 +1,13 @@
 /**
  * TCP through Bun's sockets. Bun does not buffer writes: `write` returns how many bytes the kernel took. So
  * each connection queues the rest, and continues when the socket drains. Bun's `end()` would lose the queue.
- * An orderly close here empties the queue, sends FIN (`shutdown`), reads until the other side's FIN so that
- * no reset overtakes the last bytes, and then closes. A timeout bounds that wait.
+ * An orderly close therefore writes out the queue, sends FIN (`shutdown`), and reads until the other side's
+ * FIN before it closes the socket. Closing earlier could cause a TCP reset that discards the last bytes. A
+ * timeout bounds the wait.
  *
- * With a certificate, an accepted connection may begin with a TLS handshake, which no command and no preamble
- * begins with. Bun then continues it on the same socket. An outgoing connection is opened for its handler
- * once the certificate of the other side was checked.
+ * If the process has a certificate, one port accepts both TLS and plain connections. The first byte tells
+ * them apart, because no Redis command and no binary preamble begins like a TLS handshake. For an outgoing
+ * TLS connection, the handler's `opened` is called only after the server's certificate was checked.
  *
  * An exception in a handler is a broken invariant. Bun would pass it to the socket's error callback; here it
  * becomes an uncaught exception and ends the process.
@@ -28,8 +29,8 @@ import { OutgoingQueue } from "./outgoing-queue.ts";
 import { isMovedNode, namesIn, type TlsSource } from "./system-certificates.ts";
 
 /**
- * `finishStallMs`: how long a connection that is finishing may make no progress (no bytes taken, no FIN
- * received) before it is destroyed. `tls`: for encrypted connections; without it there are none.
+ * Creates the TCP transport. A closing connection is destroyed if it makes no progress for `finishStallMs`,
+ * which means that it neither writes bytes nor receives FIN. Without `tls`, all connections are unencrypted.
  */
 export function bunTransport(finishStallMs = 5_000, tls?: TlsSource): Transport {
   const names = new NameWatcher(resolve);
@@ -120,7 +121,7 @@ function connect(
       port,
       allowHalfOpen: true,
       data: connection,
-      // The connection itself judges the certificate (`faultOfServer`).
+      // `rejectUnauthorized` is off because `faultOfServer` checks the certificate instead.
       ...(tls === undefined ? {} : { tls: { ...serverName, ...tls.texts, rejectUnauthorized: false } }),
       socket: {
         ...socketEvents,
@@ -137,7 +138,7 @@ function connect(
 
 /** The events that accepted and outgoing sockets handle alike. Only `open` differs. */
 const socketEvents = {
-  // No Buffers: their `slice` does not copy, and wrapping one costs an extra object.
+  // Avoid `Buffer`: its `slice` does not copy, and converting it to a `Uint8Array` costs an extra object.
   binaryType: "uint8array",
   data: (socket: BunSocket, bytes: Uint8Array) => socket.data.onData(bytes),
   drain: (socket: BunSocket) => socket.data.onDrain(),
@@ -148,7 +149,7 @@ const socketEvents = {
 
 type BunSocket = Bun.Socket<SocketOwner>;
 
-/** What the events of a socket call. */
+/** The object that receives the events of a socket. */
 interface SocketOwner {
   onData(bytes: Uint8Array): void;
   onDrain(): void;
@@ -157,7 +158,7 @@ interface SocketOwner {
   destroy(reason?: Error): void;
 }
 
-/** Owns the raw socket below an encrypted one, which reports everything itself. */
+/** Ignores the events of the raw socket below a TLS socket, because the TLS socket reports them too. */
 const NO_OWNER: SocketOwner = {
   onData: () => {},
   onDrain: () => {},
@@ -170,9 +171,9 @@ const NO_OWNER: SocketOwner = {
 const TLS_HANDSHAKE = 0x16;
 
 /**
- * One connection, accepted or outgoing. After `finish` or `destroy` the handler only gets `closed`, and never
- * during a call into the connection. Without an `ended` handler, the connection finishes when the other side
- * does. After `pause`, a chunk that was already read may still arrive.
+ * One connection, accepted or outgoing. After `finish` or `destroy`, the handler gets only the `closed`
+ * event, which is always delivered asynchronously. If the handler has no `ended` method, the connection
+ * finishes when the other side does. After `pause`, a chunk that was already read may still arrive.
  */
 class BunConnection implements Connection, SocketOwner {
   readonly remote: string;
@@ -210,7 +211,7 @@ class BunConnection implements Connection, SocketOwner {
       return;
     }
     const taken = this.#socket.write(bytes);
-    // -1: the connection is gone, and its close event will follow.
+    // `write` returns -1 if the connection is gone. Its close event will follow.
     if (taken >= 0 && taken < bytes.length) this.#queue.push(bytes, taken);
   }
 
@@ -228,7 +229,8 @@ class BunConnection implements Connection, SocketOwner {
 
   finish(): void {
     if (this.#phase !== "open") return;
-    // Only reading reveals the other side's FIN. Data before it is dropped.
+    // Resume reading, because a paused socket would not see the other side's FIN. Data before the FIN is
+    // dropped.
     this.resume();
     this.#phase = "finishing";
     this.#watchForStall();
@@ -305,7 +307,7 @@ class BunConnection implements Connection, SocketOwner {
     const options = {
       data: this,
       tls: { ...tls.texts, requestCert: true, rejectUnauthorized: false },
-      // Bun's own `node:tls` uses these two. Its types do not have them.
+      // Bun's own `node:tls` passes the next two options, although Bun's type declarations omit them.
       isServer: true,
       initialData: hello,
       socket: {
@@ -366,7 +368,10 @@ class BunConnection implements Connection, SocketOwner {
     return true;
   }
 
-  /** The kernel has all bytes: sends FIN, and closes if the other side has already sent its own. */
+  /**
+   * Sends FIN, once the kernel has taken all queued bytes. Closes the socket if the other side's FIN has
+   * already arrived.
+   */
   #shutDown(): void {
     // A connection that has not opened yet is shut down when it does.
     if (this.#socket === undefined) return;
@@ -385,13 +390,13 @@ class BunConnection implements Connection, SocketOwner {
   }
 }
 
-/** The names in the certificate of the other side, which was checked. */
+/** Returns the names in the other side's certificate, which the caller must have verified. */
 function certifiedNames(socket: BunSocket): readonly string[] {
   const certificate = socket.getPeerX509Certificate();
   return certificate === undefined ? [] : namesIn(certificate);
 }
 
-/** Why the server at the other side is not to be trusted. */
+/** Returns the reason for rejecting the server's certificate, or `undefined` if the server is trusted. */
 function faultOfServer(socket: BunSocket, error: Error | null, hasOwnAuthority: boolean): string | undefined {
   if (error === null) return undefined;
   const { code } = error as { code?: string };

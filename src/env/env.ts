@@ -16,33 +16,33 @@ export interface Env {
   readonly background: Background;
   readonly log: Log;
   readonly memoryUse: () => MemoryUse;
-  /** Simulated machines do not have it. */
+  /** CPU and disk usage. It is absent in the simulator. */
   readonly usage?: ResourceUsage;
 }
 
 export interface ResourceUsage {
   /** The CPU time of this process. */
   cpuSeconds(): number;
-  /** The file system that holds `directory`; `undefined`: unknown. */
+  /** Returns the space of the file system that holds `directory`, or `undefined` if it is unknown. */
   diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | undefined;
 }
 
-/** What this process uses now. */
+/** The memory that this process currently uses. */
 export interface MemoryUse {
   readonly residentBytes: number;
   readonly heapBytes: number;
 }
 
-/** What the process may use. `Infinity`: no limit is known. */
+/** The resource limits of the process. A field is `Infinity` if no limit is known. */
 export interface MachineLimits {
-  /** Files and sockets together. */
+  /** The limit on file descriptors, which counts both files and sockets. */
   readonly openFilesMax: number;
   readonly memoryBytes: number;
 }
 
 /**
- * Time. Durations use the monotonic clock. The wall clock is only for output to people and for the time
- * stamps of log entries.
+ * Clocks and timers. Durations use the monotonic clock. The wall clock is only for human-readable output and
+ * for the timestamps of log entries.
  */
 export interface Clock {
   /** Milliseconds, with a fraction, on a clock that never goes back. Only differences have a meaning. */
@@ -58,15 +58,16 @@ export interface Clock {
   timer(delayMs: number, callback: () => void): Timer;
   /**
    * Calls `callback` once at the end of this turn of the event loop, after the I/O events that are ready now.
-   * Callbacks added during an end of turn run in the same one, after those before them. If that takes long,
-   * the rest runs at the end of the next turn, so that the sockets are served in between.
+   * Callbacks run in order, and one that is added by another callback still runs in the same turn. If the
+   * callbacks take too long, the remaining ones run at the end of the next turn, so that sockets are served
+   * in between.
    */
   endOfTurn(callback: () => void): void;
 }
 
 export interface Timer {
   cancel(): void;
-  /** The process may end before the timer fires. Timers of simulated clocks do not have this. */
+  /** Lets the process exit while this timer is pending. Simulated timers do not have this method. */
   unref?(): void;
 }
 
@@ -87,9 +88,11 @@ export class FileError extends FatalError {
  */
 export interface FileSystem {
   /**
-   * Opens a file. `create`: a new file for reading and writing, fails with EEXIST; `write`: an existing file
-   * for reading and writing, fails with EMLINK if the file has another name (a hard link); `read`: an
-   * existing file for reading.
+   * Opens a file in one of three modes:
+   *
+   * - `create` creates a file for reading and writing, and fails with EEXIST if it exists;
+   * - `write` opens a file for reading and writing, and fails with EMLINK if it has another hard link;
+   * - `read` opens a file for reading.
    */
   open(path: string, mode: "create" | "write" | "read"): FileHandle;
   exists(path: string): boolean;
@@ -103,15 +106,15 @@ export interface FileSystem {
    */
   removeDirectory(directory: string): void;
   /**
-   * Renames a file, replacing any file at `to`, or a directory if `to` is free. Durable only after
-   * `syncDirectory` of both directories.
+   * Renames a file or a directory. A file replaces any file at `to`; for a directory, `to` must not exist.
+   * Durable only after `syncDirectory` of both directories.
    */
   rename(from: string, to: string): void;
   /** Creates the hard link `to` to the file `from`; fails with EEXIST. Durable only after `syncDirectory`. */
   link(from: string, to: string): void;
   /**
-   * Keeps a directory open until `release`. Syncs of it need no file descriptor then, so they work when the
-   * process has none left.
+   * Keeps a directory open until `release`. Syncing the directory then needs no new file descriptor, so it
+   * works even when the process has run out of descriptors.
    */
   holdDirectory(directory: string): FileLock;
   /** Removes a file, if it exists. Durable only after `syncDirectory`. */
@@ -136,11 +139,14 @@ export interface FileLock {
 /** Reads of a file that never block the thread on the disk. */
 export interface CachedReads {
   /**
-   * Reads all `length` bytes if the system has them in memory. Otherwise it returns `false`, and the system
-   * starts to fetch them.
+   * Reads all `length` bytes if they are in the page cache. Otherwise returns `false`, and the operating
+   * system starts to load them.
    */
   read(target: Uint8Array, length: number, position: number): boolean;
-  /** Resolves when the bytes are in memory; with `false` if they cannot all be read. One call at a time. */
+  /**
+   * Loads the bytes into the page cache. Resolves with `false` if they cannot all be read. Only one `fetch`
+   * may be in progress at a time.
+   */
   fetch(length: number, position: number): Promise<boolean>;
 }
 
@@ -148,8 +154,8 @@ export interface CachedReads {
 export interface FileHandle {
   readonly path: string;
   /**
-   * `undefined`: the file is closed, or the system has no such reads for it. The latter may show only after
-   * the first of them.
+   * Reads that never wait for the disk. It is `undefined` if the file is closed, or if the system does not
+   * support these reads for this file. A lack of support may be detected only by the first read.
    */
   readonly cached?: CachedReads | undefined;
   /** Length in bytes. */
@@ -201,8 +207,8 @@ export class ConnectError extends Error {
 /** Byte streams between processes. */
 export interface Transport {
   /**
-   * Listens; rejects with a `ListenError` (`EADDRINUSE`, ...). Port 0 picks a free one. With a certificate it
-   * accepts TLS and plain connections on the same port.
+   * Listens on a port, or rejects with a `ListenError` (`EADDRINUSE`, ...). Port 0 picks a free port. If the
+   * process has a certificate, the port accepts both TLS and plain connections.
    */
   listen(host: string, port: number, handler: ConnectionHandler): Promise<Listener>;
   /**
@@ -211,7 +217,7 @@ export interface Transport {
    * `ConnectError`.
    */
   connect(host: string, port: number, handler: ConnectionHandler, isEncrypted?: boolean): Connection;
-  /** The certificate of this process; `undefined`: it has none, and accepts no TLS. */
+  /** The certificate of this process. Without one, the process accepts no TLS connections. */
   readonly certificate?: OwnCertificate | undefined;
   /** All current addresses of a host name. Returns `host` itself if it is an address or can't be resolved. */
   resolve(host: string): Promise<readonly string[]>;
@@ -241,21 +247,24 @@ export interface ConnectionHandler {
  * epoch.
  */
 export interface OwnCertificate {
-  /** The names of nodes and users in it, for example `flotilla:node:n1`. */
+  /** The names of nodes and users in the certificate, for example `flotilla:node:n1`. */
   readonly names: readonly string[];
   readonly expiresAtMs: number;
-  /** When the CA certificate expires; `undefined`: none is known. */
+  /** When the CA certificate expires, or `undefined` if no CA certificate is known. */
   readonly authorityExpiresAtMs: number | undefined;
 }
 
-/** What the other side of an encrypted connection has proven. */
+/** The verified identity of the other side of a TLS connection. */
 export interface Encryption {
   /**
-   * The names of nodes and users in its certificate. Empty unless the certificate is valid and signed by this
-   * side's certificate authority.
+   * The names of nodes and users in the other side's certificate. Empty unless the certificate is valid and
+   * signed by this side's certificate authority.
    */
   readonly names: readonly string[];
-  /** Why its certificate was rejected; `undefined`: it was accepted, or there is none. */
+  /**
+   * Why the other side's certificate was rejected. It is `undefined` if the certificate was accepted, or none
+   * was presented.
+   */
   readonly fault: string | undefined;
 }
 
@@ -264,7 +273,9 @@ export interface Connection {
   readonly remote: string;
   /** `host:port` of this side of an accepted socket. */
   readonly local?: string | undefined;
-  /** `undefined`: the connection is not encrypted. Set before the first bytes arrive. */
+  /**
+   * Set before the first bytes of a TLS connection are delivered. It stays `undefined` on a plain connection.
+   */
   readonly encryption?: Encryption | undefined;
   /** Free for the handler's own use. */
   state: unknown;
@@ -285,8 +296,9 @@ export interface Connection {
 }
 
 /**
- * Runs long work outside the event loop: a named job with an argument that can be structured-cloned,
- * SharedArrayBuffers included. A Worker in production, inline in tests. Rejects with the job's error.
+ * Runs long jobs outside the event loop: in a Worker in production, and inline in tests. A job is selected by
+ * name. Its argument must be structured-cloneable, and may contain SharedArrayBuffers. `run` rejects with the
+ * job's error.
  */
 export interface Background {
   run(job: string, argument: unknown): Promise<unknown>;

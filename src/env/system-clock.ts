@@ -1,6 +1,9 @@
 import type { Clock, Timer } from "./env.ts";
 
-/** After this time the rest of the queued callbacks waits until the sockets had their turn. */
+/**
+ * The time budget for the callbacks at the end of one turn. The remaining callbacks wait for the next turn,
+ * so that sockets are served in between.
+ */
 const END_OF_TURN_MS_MAX = 1;
 
 /** The machine's clocks and the event loop's timers. */
@@ -30,7 +33,10 @@ class SystemClock implements Clock {
     return { cancel: () => clearTimeout(handle), unref: () => void handle.unref() };
   }
 
-  /** Immediates run after the sockets that were ready. One immediate runs all queued callbacks. */
+  /**
+   * Uses `setImmediate`, which fires after the pending socket events. One immediate runs all queued
+   * callbacks.
+   */
   endOfTurn(callback: () => void): void {
     this.#endOfTurn.push(callback);
     if (this.#scheduled) return;
@@ -42,8 +48,8 @@ class SystemClock implements Clock {
     let done = 0;
     const untilMs = performance.now() + END_OF_TURN_MS_MAX;
     try {
-      // Reads the length each time, because callbacks may add to the queue. A long scan adds its next step
-      // for seconds.
+      // Read the length in each iteration, because callbacks may add to the queue. A long scan keeps adding
+      // its next slice for seconds, which is why the loop has a time limit.
       while (done < this.#endOfTurn.length) {
         this.#endOfTurn[done++]!();
         if (performance.now() > untilMs) break;
@@ -53,7 +59,7 @@ class SystemClock implements Clock {
         this.#endOfTurn.length = 0;
         this.#scheduled = false;
       } else {
-        // The time is up, or a callback threw: the ones after it still run.
+        // The time is up, or a callback threw. The remaining callbacks run in the next turn.
         this.#endOfTurn.splice(0, done);
         setImmediate(this.#drain);
       }

@@ -25,8 +25,8 @@ export function broken(message: string): never {
 }
 
 /**
- * The default branch of a `switch` over a union: a compile error if a case is missing, an assertion at run
- * time.
+ * Call this in the default branch of a `switch` over a union. A missing case is then a compile error, and an
+ * unexpected value fails an assertion at run time.
  */
 export function unreachable(value: never, what: string): never {
   throw new AssertionError(`${what}: unexpected ${JSON.stringify(value)}`);

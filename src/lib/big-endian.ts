@@ -1,4 +1,4 @@
-/** Reads an unsigned integer of `length` bytes. Encoded integers of one length sort as their bytes do. */
+/** Reads a big-endian unsigned integer of `length` bytes. For one length, byte order equals numeric order. */
 export function readUint(bytes: Uint8Array, at: number, length: number): number {
   let value = 0;
   for (let i = 0; i < length; i++) value = value * 256 + bytes[at + i]!;

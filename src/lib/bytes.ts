@@ -6,20 +6,23 @@ export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Decodes UTF-8; invalid bytes become U+FFFD. A leading U+FEFF is data; `decodeText` is for files. */
+/**
+ * Decodes UTF-8. Invalid bytes become U+FFFD. A leading byte order mark is kept, so use `decodeText` for text
+ * files.
+ */
 export function fromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
 /**
- * Each byte as a character: a key of a `Map`. A `Buffer` over the same memory would take several times as
- * long. Bun only.
+ * Converts bytes to a string with one character per byte, for use as the key of a `Map`. Wrapping the bytes
+ * in a `Buffer` first would take several times as long. This works only in Bun.
  */
 export function nameOfBytes(bytes: Uint8Array): string {
   return Buffer.prototype.toString.call(bytes, "latin1");
 }
 
-/** The bytes of such a name. */
+/** The inverse of `nameOfBytes`. */
 export function bytesOfName(name: string): Uint8Array {
   return Buffer.from(name, "latin1");
 }
@@ -50,7 +53,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
 /** All `parts` in one new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const joined = Buffer.concat(parts);
-  // Not a Buffer: its `slice` does not copy, while a Uint8Array's does.
+  // Return a plain `Uint8Array`, because callers expect `slice` to copy, and `Buffer.slice` does not.
   return new Uint8Array(joined.buffer, joined.byteOffset, joined.length);
 }
 

@@ -2,7 +2,8 @@ const copy = Buffer.prototype.copy;
 
 /**
  * Copies `source[start, end)` to `target` at `at`, which must have room. Short pieces are copied byte by
- * byte. Longer ones use `Buffer.copy`, because making a view would cost more than the copy.
+ * byte. Longer ones use `Buffer.copy`, because `Uint8Array.set` needs a view, and creating that costs more
+ * than the copy.
  */
 export function copyBytes(
   target: Uint8Array,

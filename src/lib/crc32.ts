@@ -2,14 +2,14 @@ import * as zlib from "node:zlib";
 
 const POLYNOMIAL = 0xedb88320;
 /**
- * Up to this many bytes, the tables are faster than a view of the bytes and a call of zlib: 24 instead of 131
- * ns for 8 bytes.
+ * Up to this many bytes, the lookup tables are faster than creating a view and calling zlib. For 8 bytes,
+ * they take 24 ns instead of 131 ns.
  */
 const SHORT_BYTES = 128;
 
 /**
- * Eight tables of 256 numbers, for "slicing-by-8" (Kounavis and Berry 2008). Table k has the checksum of each
- * byte with k zeros behind it.
+ * Eight tables of 256 numbers, for "slicing-by-8" (Kounavis and Berry 2008). Table k holds the CRC of each
+ * byte value followed by k zero bytes.
  */
 const TABLES = new Int32Array(8 * 256);
 for (let at = 0; at < TABLES.length; at++) {
@@ -20,7 +20,7 @@ for (let at = 0; at < TABLES.length; at++) {
 
 /** The CRC-32 of zlib, Ethernet and PNG, of `bytes[start, end)`. */
 export function crc32(bytes: Uint8Array, start = 0, end = bytes.length): number {
-  // Node before 20.15 has no such function in its zlib.
+  // Node.js before 20.15 has no `zlib.crc32`.
   return end - start <= SHORT_BYTES || zlib.crc32 === undefined
     ? crc32ByTable(bytes, start, end)
     : zlib.crc32(bytes.subarray(start, end));

@@ -1,8 +1,8 @@
 /** Durations since the start of the process, in buckets that double in size. */
 export interface DurationCounts {
   /**
-   * Bucket `n` counts the durations of at most 2^n microseconds that no lower bucket counts. The last one has
-   * no limit.
+   * Bucket `n` counts the durations of at most 2^n microseconds that no lower bucket counts. The last bucket
+   * has no upper limit.
    */
   readonly buckets: ArrayLike<number>;
   readonly microseconds: number;

@@ -1,4 +1,6 @@
-/** A source of randomness. All randomness in Flotilla comes from one of these, so that it can be replayed. */
+/**
+ * A source of randomness. All randomness in Flotilla comes from a `Random`, so that a run can be replayed.
+ */
 export interface Random {
   /** A random integer in [0, bound), for 1 ≤ bound ≤ 2^32. */
   below(bound: number): number;

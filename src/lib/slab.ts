@@ -1,13 +1,17 @@
 /**
- * Copies of many small byte strings in a few large buffers. The garbage collector visits every buffer, and a
- * hundred thousand small ones make its pauses long. A large buffer lives as long as any copy in it.
+ * Packs copies of many small byte strings into a few large buffers. The garbage collector visits every
+ * buffer, so a hundred thousand small buffers would make its pauses long. A large buffer stays in memory as
+ * long as any copy in it is referenced.
  */
 export class Slab {
   readonly #chunkBytes: number;
   #chunk: Uint8Array = new Uint8Array(0);
   #used = 0;
 
-  /** `chunkBytes` is the size of the large buffers. A copy longer than a quarter of that gets its own. */
+  /**
+   * `chunkBytes` is the size of the large buffers. A copy longer than a quarter of that size gets its own
+   * buffer.
+   */
   constructor(chunkBytes: number) {
     this.#chunkBytes = chunkBytes;
   }

@@ -5,9 +5,9 @@ interface Clock {
 }
 
 /**
- * The monotonic clock for many events in one turn of the event loop, such as the requests of a pipeline. A
- * look at the clock takes 40 nanoseconds, so all of them share one. The time may be as old as the turn: not
- * for leases.
+ * Caches the monotonic clock for one turn of the event loop. Reading the clock takes 40 nanoseconds, so the
+ * events of a turn, such as the commands of a pipeline, share one reading. The cached time may be as old as
+ * the turn, so do not use it for leases.
  */
 export class TurnClock {
   readonly #clock: Clock;
@@ -19,7 +19,7 @@ export class TurnClock {
     this.#clock = clock;
   }
 
-  /** The time of the latest look in this turn. */
+  /** Returns the latest clock reading of this turn. Reads the clock if this turn has no reading yet. */
   nowMs(): number {
     if (this.#isCurrent) return this.#latestMs;
     this.#isCurrent = true;
@@ -29,13 +29,13 @@ export class TurnClock {
     return this.#latestMs;
   }
 
-  /** The time of the first look in this turn. */
+  /** The first clock reading of this turn. */
   get firstMs(): number {
     this.nowMs();
     return this.#firstMs;
   }
 
-  /** Looks again. */
+  /** Reads the clock again, and updates the cached time. */
   look(): number {
     this.nowMs();
     this.#latestMs = this.#clock.nowMs();
