@@ -1,19 +1,19 @@
 /**
- * Facts that a node still has to send, as keys. The facts are looked up when a message leaves, so it always
- * carries the newest. Each fact is sent a limited number of times, and those sent least often go first, in
- * order of arrival. So many new facts can delay one, but not keep it back (SWIM §4.1).
+ * The updates, such as a member's new state, that this node still has to gossip. The queue holds only a key
+ * for each update. The sender looks the update up when a message leaves, so the message always carries the
+ * newest version. Each update is sent a limited number of times. Those sent least often go first, in order of
+ * arrival, so a burst of new updates can delay an update but cannot starve it (SWIM §4.1).
  */
 export class BroadcastQueue<K> {
-  /** Keys by how often they were sent. A Map keeps their order of arrival. */
+  /** `#waiting[n]` holds the keys that were sent `n` times, in order of arrival. */
   readonly #waiting: Map<K, true>[] = [];
   readonly #timesLeft = new Map<K, number>();
 
-  /** The number of keys that wait. */
   get size(): number {
     return this.#timesLeft.size;
   }
 
-  /** There is a new fact for `key`: its count starts again. */
+  /** Queues `key` as not sent yet. If it is queued already, its count of sends restarts at 0. */
   add(key: K): void {
     this.remove(key);
     this.#put(key, 0);
@@ -27,11 +27,11 @@ export class BroadcastQueue<K> {
   }
 
   /**
-   * Offers the keys, those sent least often first, until `take` returns `full`. A `taken` key was sent once
-   * more, and is dropped after `limit` times. A `skipped` one keeps its place.
+   * Calls `take` for each key, those sent least often first, until it returns `full`. A `taken` key counts as
+   * sent, and is dropped after `limit` sends. A `skipped` key keeps its place.
    */
   offer(limit: number, take: (key: K) => "taken" | "skipped" | "full"): void {
-    // Moved only after the loop, which would meet them again otherwise.
+    // The taken keys move to their next map only after the loop, or the loop would visit them again.
     const taken: K[] = [];
     offering: for (const keys of this.#waiting) {
       for (const key of keys.keys()) {

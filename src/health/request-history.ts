@@ -7,7 +7,10 @@ import type { NodeId } from "../../protocol/ids.ts";
 
 export const HISTORY_MS = 3_600_000;
 export const HISTORY_STEP_MS = 5000;
-/** If two readings are further apart, the process was paused, and the time between them is a gap. */
+/**
+ * If two readings are further apart than this, the process was paused, and no rates are reported for the time
+ * between them.
+ */
 export const HISTORY_GAP_MS = 3 * HISTORY_STEP_MS;
 
 /** Counters since the start of the node, and the p99 latencies of the last minute. */
@@ -17,7 +20,7 @@ export interface Reading {
   readonly errors: number;
   readonly readMs: number | null;
   readonly writeMs: number | null;
-  /** The size of the cluster at that time. */
+  /** The number of nodes in the cluster at the time of the reading. */
   readonly members: number;
 }
 
@@ -27,7 +30,7 @@ export interface AgedReading extends Reading {
 
 /** Requests per second in the whole cluster, and the highest p99 latency of any node. */
 export interface Rates extends Omit<Reading, "members"> {
-  /** The figures lack a node that was a member at that time, so they are lower bounds. */
+  /** Whether the figures of some member are missing, so that the rates are lower bounds. */
   readonly isPartial: boolean;
 }
 
@@ -40,8 +43,8 @@ export interface MissingNode {
 /** The body of `GET /v1/history`. */
 export interface ClusterHistory {
   /**
-   * Oldest first. Each covers the `HISTORY_STEP_MS` that ended `ageMs` ago. A step that no node has recorded
-   * is absent.
+   * The rates, oldest first. Each item covers the period of `HISTORY_STEP_MS` that ended `ageMs` ago. A
+   * period that no node has recorded is absent.
    */
   readonly steps: readonly (Rates & { readonly ageMs: number })[];
   readonly missing: readonly MissingNode[];
@@ -58,7 +61,9 @@ export class RequestHistory {
     this.#read = read;
   }
 
-  /** To be called several times a second, with the monotonic clock. */
+  /**
+   * Records a reading if one is due. Call it several times a second, with the time of the monotonic clock.
+   */
   tick(nowMs: number): void {
     if (nowMs < this.#nextMs) return;
     this.#nextMs = nowMs + HISTORY_STEP_MS;
@@ -66,7 +71,7 @@ export class RequestHistory {
     if (this.#recorded.length > HISTORY_MS / HISTORY_STEP_MS + 1) this.#recorded.shift();
   }
 
-  /** Newest first, beginning with a reading of this moment. */
+  /** Returns a fresh reading, followed by the recorded ones, newest first. */
   readings(nowMs: number): readonly AgedReading[] {
     const past = this.#recorded.map(({ atMs, reading }) => ({ ...reading, ageMs: Math.ceil(nowMs - atMs) }));
     return [{ ...this.#read(), ageMs: 0 }, ...past.reverse()];
@@ -80,7 +85,8 @@ export function clusterHistory(nodes: readonly (readonly AgedReading[])[]): Clus
     const known = nodes.flatMap((readings) => stepOf(readings, ageMs) ?? []);
     if (known.length > 0) steps.push({ ageMs, ...totalOf(known) });
   }
-  // The nodes of a new cluster start moments apart. That must not mark its first hour as partial.
+  // The nodes of a new cluster start moments apart, so the oldest period may lack some of them. Drop that
+  // period, or the history would count as partial for an hour.
   return steps[0]?.isPartial && steps[1]?.isPartial === false ? steps.slice(1) : steps;
 }
 
@@ -103,8 +109,8 @@ export function totalOf(nodes: readonly Reading[]): Rates {
 }
 
 /**
- * A node's requests per second in the step that ended `ageMs` ago; `undefined` if its readings do not cover
- * all of the step.
+ * Returns a node's requests per second in the period of `HISTORY_STEP_MS` that ended `ageMs` ago, or
+ * `undefined` if its readings do not cover the whole period.
  */
 function stepOf(readings: readonly AgedReading[], ageMs: number): Reading | undefined {
   const startAgeMs = ageMs + HISTORY_STEP_MS;
@@ -112,8 +118,8 @@ function stepOf(readings: readonly AgedReading[], ageMs: number): Reading | unde
   if (last < 0) return undefined;
   const rates = { reads: 0, writes: 0, errors: 0, members: 0 };
   let at = last;
-  // Nodes take their readings at different moments. So each interval between two readings contributes by its
-  // overlap with the step.
+  // The readings are not aligned with the period. So the rate between two consecutive readings is weighted by
+  // the fraction of the period that lies between them.
   for (; readings[at]!.ageMs > ageMs; at--) {
     const older = readings[at]!;
     const newer = readings[at - 1]!;

@@ -2,9 +2,9 @@ import type { Clock, Connection } from "../env/env.ts";
 import type { ServerLimits } from "./limits.ts";
 
 /**
- * Counts the bytes that the other side of a connection has not read. Beyond one limit the node stops reading
- * its requests; beyond another, or without progress for too long, it closes the connection. This bounds the
- * memory for unread replies.
+ * Bounds the memory for replies that the other side of a connection has not read. Above `replyBytesPause`
+ * unread bytes, the node stops reading requests. It closes the connection above `replyBytesMax`, or if the
+ * other side reads nothing for `unreadReplyMsMax`.
  */
 export class Backpressure {
   readonly #connection: Connection;
@@ -12,9 +12,11 @@ export class Backpressure {
   readonly #limits: ServerLimits;
   sentBytes = 0;
   #takenBytes = 0;
-  /** When the other side last took something, or had nothing to take. */
+  /** When the other side last read some bytes, or had none left to read. */
   #progressMs: number;
-  /** The other side took nothing between the last two calls of `verdict`, although bytes were waiting. */
+  /**
+   * Whether the other side read nothing between the last two calls of `verdict`, although bytes were waiting.
+   */
   isStalled = false;
 
   constructor(connection: Connection, clock: Clock, limits: ServerLimits) {
@@ -35,12 +37,12 @@ export class Backpressure {
     return this.#connection.queuedBytes > this.#limits.replyBytesPause;
   }
 
-  /** Restarts the time for which the other side may take nothing. */
+  /** Restarts the timeout after which a connection that reads no replies is closed. */
   extendDeadline(): void {
     this.#progressMs = this.#clock.nowMs();
   }
 
-  /** Why the connection must be closed; `undefined` if it may stay. */
+  /** Returns the reason to close the connection, or `undefined` if it may stay open. */
   verdict(): string | undefined {
     const queued = this.#connection.queuedBytes;
     if (queued > this.#limits.replyBytesMax) {

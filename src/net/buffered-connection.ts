@@ -24,61 +24,70 @@ import type { Writer } from "./write-gate.ts";
  * output.
  */
 export interface ConnectionProtocol {
-  /** For the log. */
+  /** The protocol's name in log messages. */
   readonly protocolName: string;
   /** Received bytes. A protocol may replace the buffer after a handshake. */
   readonly input: InputBuffer;
-  /** Every request that was read is answered. */
+  /** Whether every request that was read has been answered. */
   readonly isIdle: boolean;
-  /** A request was read, and waits for earlier ones. */
+  /** Whether a request has been read but cannot start yet, for example until earlier requests finish. */
   readonly isBlocked: boolean;
-  /** Whether this client may use the node's memory for reading ahead. */
+  /** Whether the node may keep buffering this client's requests while it cannot handle them (`ReadAhead`). */
   readonly mayReadAhead?: boolean;
-  /** A request waits without a time limit, and must end when the client leaves. */
+  /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
-  /** Grows by the time that long requests take; see `WorkMeter.measuredMs`. */
+  /** The total time spent on long requests so far; see `WorkMeter.measuredMs`. */
   readonly measuredMs?: number;
   /**
    * Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread.
    */
   isBusy(): boolean;
-  /** Throws `ProtocolError` if the client may not send as much as the input holds. */
+  /** Throws `ProtocolError` if `input` holds more bytes than this client is allowed to send. */
   checkInput(): void;
-  /** Why the client must leave once its requests are answered; `undefined`: it may stay. */
+  /**
+   * Returns a reason to close the connection once its requests are answered, or `undefined` if it may stay
+   * open.
+   */
   verdict(nowMs: number): string | undefined;
   /** Handles no further request, and closes the connection once those in flight are answered. */
   quit(): void;
-  /** Handles the next request in the input. `false`: it has not arrived completely, or has to wait. */
+  /** Handles the next request in the input. Returns `false` if that request is incomplete or has to wait. */
   handleNext(): boolean;
-  /** No further request can be handled now: sends what `handleNext` has queued. */
+  /** Dispatches the requests that `handleNext` has queued. Called when no further request can be handled. */
   sendQueued?(): void;
-  /** Repeats reads whose values did not fit into the output, as far as they fit now. */
+  /** Retries the reads that were put off because the output was full, as far as there is room now. */
   retryReads(): void;
-  /** Answers invalid input, and closes the connection: the beginning of the next request is unknown. */
+  /**
+   * Answers invalid input with an error. Then closes the connection, because it is unknown where the next
+   * request begins.
+   */
   refuse(error: ProtocolError): void;
-  /** The connection is gone. */
+  /** Called when the connection has closed. */
   closed(): void;
 }
 
 /** Cuts a stream of bytes into requests: a `FrameReader` or a `RespReader`. */
 export interface InputBuffer {
-  /** `bytes` belongs to the buffer from now on. */
+  /** Appends `bytes`, which the buffer owns from now on. */
   push(bytes: Uint8Array): void;
   /** Bytes that were not yet taken as requests. */
   readonly bufferedBytes: number;
 }
 
-/** Output beyond this is sent before the turn of the event loop ends, so that its buffer is used again. */
+/**
+ * Once the output has this size, it is sent without waiting for the end of the turn, so that its buffer can
+ * be reused.
+ */
 const SEND_AT_BYTES = 256 * 1024;
-/** After this many requests the connection lets others handle theirs. */
+/** After handling this many requests in a row, a connection yields to the other connections. */
 const REQUESTS_IN_A_ROW = 128;
-/** The same for the time that they take. */
+/** A connection also yields once the requests that it has handled in a row have taken this long. */
 const ROW_MS_MAX = 5;
 
 /**
- * A client's connection. While too much is in flight or unread, it stops reading, unless it has to read ahead
- * (`ReadAhead`). A client that does not read its replies, or stops in the middle of a request, is
- * disconnected.
+ * A client's connection. The node stops reading from it while too many requests are in flight or too many
+ * replies are unread (`ReadAhead` describes the exceptions). A client that does not read its replies, or
+ * stops in the middle of a request, is disconnected.
  */
 export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer {
   /** Replies that were not sent yet. Call `written` after writing to it. */
@@ -86,7 +95,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** When the first request must have arrived, on the monotonic clock. */
   firstRequestDeadlineMs: number | undefined;
   /**
-   * The client has closed its side, or the connection is gone. In the first case the client may still read.
+   * Whether the client has closed its sending side, or the connection is gone. After closing only its sending
+   * side, the client may still read replies.
    */
   hasLeft = false;
   receivedBytes = 0;
@@ -102,20 +112,21 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   readonly #backpressure: Backpressure;
   readonly #unfinished: UnfinishedRequest;
   /**
-   * `ending`: nothing more is received; what has arrived is still handled. `quitting`: no further request is
-   * handled. In both the connection closes once all requests are answered.
+   * In the phase `ending`, new input is ignored, but buffered requests are still handled. In `quitting`, no
+   * further request is handled. In both phases, the connection closes once the requests in flight are
+   * answered.
    */
   #phase: "open" | "ending" | "quitting" | "closed" = "open";
   #isQueued = false;
   #isHandling = false;
   #isPaused = false;
-  /** There are requests in the input that could have been handled, but others came first. */
+  /** Whether this connection has yielded to other connections, and may have more requests in its input. */
   #hasMore = false;
-  /** Reads nothing until `release`. */
+  /** Whether `LargeInputs` has paused reading until it calls `release`. */
   #isHeld = false;
-  /** The input holds no complete request. */
+  /** Whether the input holds no complete request. */
   #needsBytes = true;
-  /** The input that is charged to `ReadAhead`. */
+  /** The bytes of buffered input that count against the limits of `ReadAhead`. */
   #aheadBytes = 0;
 
   constructor(
@@ -178,7 +189,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.receivedBytes += bytes.length;
     if (this.#flushQueue.largeInputs.mustHold(this, bytes.length)) this.#isHeld = true;
     this.#protocol.input.push(bytes);
-    // The client is still writing its pipeline.
+    // Some clients send all their commands before they read any reply. Do not disconnect a client for unread
+    // replies while it is still sending.
     if (this.#backpressure.isStalled && !this.#needsBytes && this.#mayReadAhead())
       this.#backpressure.extendDeadline();
     this.#handleRequests();
@@ -239,14 +251,16 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /**
-   * No event tells a paused connection that its client has stalled, or that another connection has released
+   * Checks periodically whether a paused connection may read again. Polling is necessary, because no event
+   * reports that the client has stopped reading replies, or that another connection has freed read-ahead
    * memory.
    */
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
     else if (!this.#isHeld && this.#protocol.isWaiting && !this.#mayReadAhead()) {
-      // The node would not notice that the client leaves.
+      // A command is blocked, and there is no memory left to read what follows it. Without reading, the node
+      // would not notice a disconnect, so it ends the connection.
       this.hasLeft = true;
       this.#logEnd(`${this.#protocol.input.bufferedBytes} bytes of commands wait behind a blocked one`);
       this.#protocol.quit();
@@ -264,8 +278,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /**
-   * Something was written to `output`: it is sent at the end of this turn of the event loop, or now if it is
-   * large.
+   * Call this after writing to `output`. The output is sent at the end of this turn of the event loop, or at
+   * once if it is large.
    */
   written(): void {
     this.queueFlush();
@@ -295,13 +309,13 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Sends the output, then closes. Requests in flight get no reply. */
   finish(): void {
     this.#send();
-    // Sending may have found that too much is unread, and closed the connection.
+    // `#send` disconnects the client if too many bytes are unread.
     if (this.isClosed) return;
     this.#close();
     this.#connection.finish();
   }
 
-  /** Closes at once; what the client has not read is lost. */
+  /** Closes the connection at once. Replies that the client has not read are lost. */
   disconnect(reason: string): void {
     this.#logEnd(reason);
     this.#close();
@@ -322,7 +336,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   /** Handles the requests that have arrived, until none is left or the next one has to wait. */
   #handleRequests(): void {
-    // A reply during `handleNext` may lead here again.
+    // A synchronous reply during `handleNext` may call this method recursively.
     if (this.#isHandling || this.#phase === "closed") return;
     this.#isHandling = true;
     this.#hasMore = false;
@@ -395,7 +409,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #chargeInput(): void {
     const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
     if (bytes <= 0 && this.#aheadBytes === 0) return;
-    // The server limits unfinished requests separately.
+    // An incomplete request does not count as read-ahead, because the server has a separate limit for it.
     const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
     this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
     this.#aheadBytes = aheadBytes;

@@ -6,8 +6,8 @@ import { WriteGate } from "./write-gate.ts";
 /** A connection whose output is written at the end of a turn of the event loop. */
 export interface Flushable {
   /**
-   * Sends what was written during the turn, then continues with requests that had to wait. May queue itself
-   * again.
+   * Sends what was written during the turn, then continues with requests that had to wait. The connection may
+   * add itself to the queue again during this call.
    */
   onFlush(): void;
 }
@@ -17,13 +17,13 @@ export interface Flushable {
  * connection in one system call, and one callback of the clock serves all connections.
  */
 export class FlushQueue {
-  /** Which of the connections may read on. */
+  /** Decides which of the connections that receive large requests may continue to read. */
   readonly largeInputs: LargeInputs;
   readonly readAhead = new ReadAhead();
   readonly writes: WriteGate;
   readonly #clock: Clock;
   #queued: Flushable[] = [];
-  /** Empty between flushes: the two arrays are used in alternation. */
+  /** A spare, empty array. Each flush swaps it with `#queued`, so that no array is allocated. */
   #flushing: Flushable[] = [];
   #isScheduled = false;
 

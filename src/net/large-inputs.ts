@@ -2,19 +2,22 @@ import type { Clock } from "../env/env.ts";
 
 /** A connection whose input can be held back. */
 export interface HeldInput {
-  /** Reads on. The connection may have closed meanwhile. */
+  /** Resumes reading. May be called after the connection has closed. */
   release(): void;
 }
 
-/** A shorter chunk takes no time worth speaking of. */
+/** A shorter chunk of input is cheap to handle, so it never pauses its connection. */
 const LARGE_BYTES = 64 * 1024;
-/** How often a connection is released. That is time for a chunk of half a megabyte. */
+/**
+ * The interval at which held connections are released, one at a time. It is enough to handle a chunk of half
+ * a megabyte.
+ */
 const RELEASE_MS = 1;
 
 /**
- * Spreads the large requests of many clients over the turns of the event loop: in each turn one connection
- * may receive a large chunk and read on. The others are held, and released one by one, so that small requests
- * come through in between.
+ * Spreads the large requests of many clients over the turns of the event loop. In each turn, only the first
+ * connection that receives a large chunk may continue to read. Any further ones are paused ("held") and
+ * released one by one, so that small requests are served in between.
  */
 export class LargeInputs {
   readonly #clock: Clock;
@@ -26,7 +29,8 @@ export class LargeInputs {
   }
 
   /**
-   * Whether `connection`, which has received a chunk of `bytes`, must read nothing until `release` is called.
+   * Reports that `connection` has received a chunk of `bytes`. Returns whether the connection must stop
+   * reading until its `release` is called.
    */
   mustHold(connection: HeldInput, bytes: number): boolean {
     if (bytes < LARGE_BYTES) return false;

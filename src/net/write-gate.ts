@@ -9,32 +9,33 @@ import { TurnClock } from "../lib/turn-clock.ts";
 
 const BYTES_MAX = 16 * 1024 * 1024;
 const BYTES_MIN = 1024 * 1024;
-/** A write that succeeds after a longer time halves the bound. */
+/** If a successful write takes longer than this, the bound on the bytes in flight is halved. */
 const SLOW_MS = 400;
-/** Without slow writes, the bound doubles in this time. */
+/** While no write is slow, the bound on the bytes in flight doubles in this time, up to `BYTES_MAX`. */
 const DOUBLING_MS = 2000;
 /**
- * A connection without a write in flight may always send one of this size, so it does not wait behind a bulk
- * load.
+ * A connection without a write in flight may always send a write of up to this size, so that it does not wait
+ * behind a bulk load.
  */
 const SMALL_BYTES = 4096;
 
 /**
- * At a full gate, each connection may still have this share of the bound in flight. So ordinary clients
- * continue while the writes of a bulk load are stuck, for example in a group without a majority. These extra
- * bytes have a second bound of the same size, so that they take no room from the connections that wait.
+ * When the bound on the bytes in flight is reached, each connection may still have this fraction of the bound
+ * in flight. So ordinary clients continue while the writes of a bulk load are stuck, for example in a group
+ * without a majority. These extra bytes are counted separately, against a second bound of the same size, so
+ * that they take no room from the waiting connections.
  */
 const CONNECTION_SHARE = 1 / 64;
 
 /** What the gate knows of one connection. */
 export interface Writer {
   /**
-   * Maintained by the gate: the bytes of its writes in flight, and those of them that have passed a full
-   * gate.
+   * The gate maintains both counters. `writeBytes` is the size of the connection's writes in flight.
+   * `extraBytes` is the part of it that was admitted beyond the bound (see `CONNECTION_SHARE`).
    */
   writeBytes: number;
   extraBytes: number;
-  /** Handles the requests that have waited, before it returns. */
+  /** Synchronously handles the requests that have waited for the gate. */
   resumeWrites(): void;
 }
 
@@ -43,10 +44,10 @@ export class WriteGate {
   readonly #turn: TurnClock;
   #bytes = 0;
   #extraBytes = 0;
-  /** The bound when it was last lowered, and the time of that. */
+  /** The value to which the bound was last lowered, and when that happened. */
   #lowered = BYTES_MAX;
   #loweredMs = Number.NEGATIVE_INFINITY;
-  /** In the order in which they get room, each with the size of its next write. */
+  /** The waiting connections in the order of admission, each with the size of its next write. */
   readonly #waiting = new Map<Writer, number>();
   #resumed: Writer | undefined;
   #isScheduled = false;
@@ -56,7 +57,6 @@ export class WriteGate {
     this.#turn = new TurnClock(clock);
   }
 
-  /** The number of connections that wait. */
   get waiting(): number {
     return this.#waiting.size;
   }
@@ -67,8 +67,8 @@ export class WriteGate {
   }
 
   /**
-   * Counts a write that takes `bytes` of memory, and returns its start time for `release`. `undefined`: the
-   * connection must wait for `resumeWrites`.
+   * Admits a write that takes `bytes` of memory, and returns its start time for `release`. Returns
+   * `undefined` if there is no room, in which case the connection must wait for `resumeWrites`.
    */
   admit(writer: Writer, bytes: number): number | undefined {
     const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
@@ -82,11 +82,11 @@ export class WriteGate {
     return this.#turn.nowMs();
   }
 
-  /** A write has its reply. */
+  /** Frees the bytes of a write that has got its reply, and lowers the bound if the write was slow. */
   release(writer: Writer, bytes: number, startedMs: number, hasSucceeded: boolean): void {
-    // The connection has closed.
+    // The connection has closed, and `closed` has freed its bytes already.
     if (writer.writeBytes === 0) return;
-    // Writes from before the last change say nothing about the current bound.
+    // A write that started before the bound was last lowered does not show that the new bound is too high.
     if (hasSucceeded && startedMs > this.#loweredMs && this.#turn.nowMs() - startedMs > SLOW_MS) {
       this.#lowered = Math.max(BYTES_MIN, Math.min(this.#bound, this.#bytes) / 2);
       this.#loweredMs = this.#turn.nowMs();

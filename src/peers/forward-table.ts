@@ -7,7 +7,10 @@ import type { ServerLimits } from "../net/limits.ts";
 interface Forwarded {
   readonly sink: ReplySink;
   readonly requestId: number;
-  /** Without an answer, the outcome of a write or an administrative change is unknown. */
+  /**
+   * Whether the request is a write or an administrative change. If it gets no response, its outcome is
+   * unknown.
+   */
   readonly write: boolean;
   readonly startedMs: number;
 }
@@ -18,7 +21,7 @@ const U32_RANGE = 0x1_0000_0000;
 export class ForwardTable {
   readonly #node: NodeId;
   readonly #limits: ServerLimits;
-  /** By id on the wire, in the order of sending. */
+  /** The pending requests by the id in their frame, in the order of sending. */
   readonly #waiting = new Map<number, Forwarded>();
   #lastId = 0;
 
@@ -35,7 +38,7 @@ export class ForwardTable {
     return this.size >= this.#limits.peerForwardsMax;
   }
 
-  /** An unused id. Never 0, which stands for the connection itself. */
+  /** Returns an unused request id. The id 0 is reserved for errors that concern the whole connection. */
   nextId(): number {
     do {
       this.#lastId = (this.#lastId + 1) % U32_RANGE;
@@ -48,7 +51,7 @@ export class ForwardTable {
     this.#waiting.set(id, { sink, requestId, write, startedMs: nowMs });
   }
 
-  /** Passes on an answer. One that comes after the deadline is ignored. */
+  /** Passes the peer's response to the request's sink. Ignores it if the request has timed out already. */
   answer(id: number, response: ClientResponse): void {
     const forwarded = this.#waiting.get(id);
     if (forwarded === undefined) return;
@@ -65,12 +68,14 @@ export class ForwardTable {
     }
   }
 
-  /** The connection is lost: the outcome of all writes is unknown. */
+  /** Fails all pending requests after the connection was lost. The outcome of the writes is unknown. */
   failAll(reason: string): void {
     for (const forwarded of this.#takeAll()) this.#fail(forwarded, reason);
   }
 
-  /** The peer has not executed the requests without an answer. */
+  /**
+   * Fails all pending requests as safe to retry. Call it only if the peer is known not to have executed them.
+   */
   refuseAll(message: string): void {
     for (const { sink, requestId } of this.#takeAll()) {
       sink.reply(requestId, { kind: "error", error: "UNAVAILABLE", message, leader: undefined });

@@ -5,18 +5,18 @@ import type { Clock } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
 import { LONG_BYTES } from "./long-messages.ts";
 
-/** Executes a read, which may be done more than once. */
+/** Executes a read. May be called more than once for the same request. */
 type Execute = (sink: ReplySink) => void;
 
 interface DeferredRead {
   readonly execute: Execute;
   readonly requestId: number;
-  /** The size of the value that was dropped. */
+  /** The size of the value that the first execution returned, and for which the connection had no room. */
   readonly bytes: number;
   readonly deferredMs: number;
 }
 
-/** The connection that has brought the reads. */
+/** The connection on which the reads arrived, and on which their responses leave. */
 interface Output extends ReplySink {
   /** Bytes of replies that the peer has not read. */
   readonly unreadBytes: number;
@@ -28,16 +28,17 @@ const NO_ROOM = errorResponse(
 );
 
 /**
- * Backpressure for the reads of single keys that a peer forwards. The peer cannot know the size of the
- * values, so it may ask for more than its connection may buffer. A long value that finds no room is dropped,
- * and read again once the peer has read enough. Short responses pass it.
+ * Backpressure for the single-key reads that a peer forwards. The peer cannot know the size of the values, so
+ * it may request more than the connection can buffer. If there is no room for a long value, this node
+ * discards the value and repeats the read once the peer has consumed enough. Short responses are sent without
+ * waiting.
  */
 export class ForwardedReads {
   readonly #output: Output;
   readonly #clock: Clock;
   readonly #limits: ServerLimits;
   readonly #deferred: DeferredRead[] = [];
-  /** The room that is reserved for the repeated reads in flight. */
+  /** The bytes of output that are reserved for the responses of repeated reads in flight. */
   #expectedBytes = 0;
 
   constructor(output: Output, clock: Clock, limits: ServerLimits) {
@@ -71,15 +72,15 @@ export class ForwardedReads {
     }
   }
 
-  /** Fails the reads that the peer has given up. */
+  /** Fails the deferred reads that are so old that the peer has stopped waiting for them. */
   expire(nowMs: number): void {
     while (this.#deferred.length > 0 && this.#deferred[0]!.deferredMs + this.#limits.forwardMsMax <= nowMs)
       this.#output.reply(this.#deferred.shift()!.requestId, NO_ROOM);
   }
 
   /**
-   * Stays far below the limit at which the connection is closed, because short responses wait behind these
-   * bytes.
+   * Whether another long value may be sent. The threshold is far below `replyBytesMax`, at which the
+   * connection is closed, because short responses have to wait behind the unread bytes.
    */
   get #hasRoom(): boolean {
     return this.#output.unreadBytes + this.#expectedBytes < this.#limits.replyBytesMax / 8;

@@ -30,21 +30,22 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
-/** Pings are numbered from 1. */
+/** The id in a pong that answers no ping. Pings are numbered from 1. */
 const NO_PING = 0;
 
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
   heard(node: NodeId): void;
-  /** A time that is not later than when the bundle with this header was sent (`MessageDates.received`). */
+  /** The earliest time at which `node` can have sent the frame with this header (`MessageDates.received`). */
   dateOf(node: NodeId, header: number): number;
   left(incoming: IncomingPeer, node: NodeId): void;
 }
 
 /**
  * A connection that another node opened. It brings Raft messages and forwarded requests; the replies go back
- * over it. Reading never pauses, because a heartbeat must not wait behind a slow scan. Requests over the
- * limit are answered with OVERLOADED, and reads of long values wait for room (`ForwardedReads`).
+ * over it. Reading never pauses, because a heartbeat must not wait behind a slow scan. Instead, requests
+ * beyond `peerForwardsMax` are answered with OVERLOADED, and reads of long values wait for room in the output
+ * (`ForwardedReads`).
  */
 export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #connection: Connection;
@@ -58,11 +59,14 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #gossipWriter = new ByteWriter();
   readonly #deliver: (group: GroupId, message: GroupMessage) => void;
   #reader = new FrameReader(HELLO_BYTES_MAX);
-  /** Puts long frames together. */
+  /** Reassembles the long frames that arrive in parts. */
   readonly #parts = new FrameReader(PEER_FRAME_BYTES_MAX);
-  /** `undefined` until the node is admitted. */
+  /** The peer's hello, or `undefined` until the peer is admitted. */
   #hello: PeerHello | undefined;
-  /** Was sent to the node, which must answer it with its next hello. */
+  /**
+   * The random challenge that was sent to the peer. Its next hello must answer it, to prove that it knows the
+   * cluster's secret.
+   */
   #challenge: string | undefined;
   #isProven = false;
   #inFlight = 0;
@@ -71,7 +75,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #closed = false;
   readonly #acceptedMs: number;
   readonly #silence: Silence;
-  /** The date of the bundle that is being read. */
+  /** The earliest time at which the peer can have sent the Raft messages that are being decoded. */
   #dateMs = 0;
 
   constructor(
@@ -100,7 +104,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return this.#hello?.node;
   }
 
-  /** Peers are trusted, and a hello is small. */
+  /**
+   * Incomplete frames do not count against the server's limit: an admitted peer is trusted, and before
+   * admission only a small hello is accepted.
+   */
   get unfinishedBytes(): number {
     return 0;
   }
@@ -152,8 +159,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * This node is too busy to read pings. A pong that answers none of them shows the other node that the
-   * connection still works.
+   * Sends an unsolicited pong while this node is too busy to read pings, so that the peer does not consider
+   * the connection dead.
    */
   keepAlive(): void {
     if (this.#closed) return;
@@ -171,7 +178,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (!this.#closed) this.#reads.resume();
   }
 
-  /** The node has closed its side, and waits for no more replies. */
+  /** The peer has closed its side of the connection, and expects no more responses. */
   ended(): void {
     this.#finish();
   }
@@ -186,8 +193,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     const { limits } = this.#deps;
     this.#reads.expire(nowMs);
-    // Until its hello is complete, the time counts from the start of the connection. An admitted node pings
-    // when it has nothing to send.
+    // Before the peer is admitted, the timeout runs from the start of the connection. Afterwards it runs from
+    // the peer's last bytes, because even an idle peer sends pings.
     const silentMs = this.#node === undefined ? nowMs - this.#acceptedMs : this.#silence.check(nowMs);
     const silentMsMax = this.#node === undefined ? limits.peerHandshakeMsMax : limits.peerSilentMsMax;
     const reason =
@@ -204,7 +211,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#connection.destroy();
   }
 
-  /** The cluster has got users since the node connected. */
+  /**
+   * Returns a reason to close the connection if the peer was admitted without proof of its identity, and the
+   * cluster requires proof now. That happens when the first user is created.
+   */
   #faultOfProof(): string | undefined {
     const isTrusted =
       this.#node === undefined ||
@@ -229,7 +239,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#finish();
   }
 
-  /** Closes the connection because the node has opened a new one. */
+  /** Closes the connection because the peer has opened a new one, or has left the cluster. */
   replace(): void {
     this.#closed = true;
     this.#connection.destroy();
@@ -256,8 +266,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * Whether the node gets a challenge instead of an answer. Until it has answered that, its hello has no
-   * effect.
+   * Sends a challenge if the peer has yet to prove that it knows the cluster's secret, and returns whether it
+   * did. The caller then ignores this hello. The peer's second hello carries the proof, which is checked
+   * here.
    */
   #mustChallenge({ node, challenge, proof }: PeerHello): boolean {
     const { env, secrets, self } = this.#deps;
@@ -357,7 +368,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.reply(requestId, { kind: "error", error, message, leader: undefined });
   }
 
-  /** The node that opened the connection refuses this node's hello. */
+  /** Handles the error with which the peer refuses this node's hello. */
   #refusedBy(frame: Frame, node: NodeId): void {
     const response = decodeResponse(frame);
     if (response.kind !== "error") return;
@@ -367,7 +378,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   #refuse(error: ErrorName, message: string): void {
     const facts = { node: this.#node, remote: this.#connection.remote, error, reason: message };
-    // A node that is starting refuses all others for a moment.
+    // A starting node briefly refuses all peers with UNAVAILABLE, which deserves no warning.
     if (error === "UNAVAILABLE") this.#deps.env.log.debug("refused a peer for now", facts);
     else this.#deps.env.log.warn("refused a peer", facts);
     encodeResponse(this.#writer, { kind: "error", error, message, leader: undefined }, 0);
@@ -378,8 +389,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #leaveIfDone(): void {
     if (!this.#stopping || this.#closed || this.#inFlight > 0) return;
     if (this.#node !== undefined) {
-      // Nothing more is read. This error follows the last reply, so the peer knows that requests without a
-      // reply were not executed.
+      // This node reads no further requests. The error below follows the last response, so the peer knows
+      // that its unanswered requests were not executed.
       const message = `${this.#deps.self} is stopping`;
       encodeResponse(this.#writer, { kind: "error", error: "SHUTTING_DOWN", message, leader: undefined }, 0);
     }

@@ -4,11 +4,14 @@ import type { GroupId } from "../../protocol/ids.ts";
 import { PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
 import { giveBuffer, takeBuffer } from "../lib/large-buffers.ts";
 
-/** A longer message travels in parts. */
+/** A message that is longer than this is sent in parts. */
 export const LONG_BYTES = 256 * 1024;
 const PART_BYTES = 128 * 1024;
 
-/** Messages that must not overtake each other: the entries of a group, and forwarded requests. */
+/**
+ * Identifies a sequence of messages that must stay in order: the appends of one group, or all forwarded
+ * requests.
+ */
 export type MessageStream = GroupId | "forwards";
 
 interface LongMessage {
@@ -18,7 +21,7 @@ interface LongMessage {
 
 /**
  * Long messages that wait for one peer. They are sent in parts, so that heartbeats and other short messages
- * come through.
+ * can be sent between the parts.
  */
 export class LongMessages {
   readonly #messages: LongMessage[] = [];
@@ -36,7 +39,10 @@ export class LongMessages {
     return this.#byteLength;
   }
 
-  /** Whether later messages of the stream have to wait here, too. */
+  /**
+   * Whether new messages of `stream` must be queued here even if they are short, so that they do not overtake
+   * a long one.
+   */
   holds(stream: MessageStream): boolean {
     return this.#streams.has(stream);
   }

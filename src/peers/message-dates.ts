@@ -1,35 +1,40 @@
 import type { Clock, Env } from "../env/env.ts";
 import { PauseDetector } from "../replica/read/pause-detector.ts";
 
-/** A new number is used this often at most. */
+/** The minimum time between two frame numbers. Frames that are sent within this time share a number. */
 const RESOLUTION_MS = 2;
-/** How many of the last numbers this node remembers. */
+/** For how many of its latest frame numbers this node remembers the time of first use. */
 const REMEMBERED = 512;
 const NUMBERS = 0x1_0000;
-/** A shorter suspension of this machine makes no difference. */
+/** A suspension of this machine is ignored if it is shorter than this. */
 const PAUSE_MS_MIN = 50;
 
 /**
- * Dates the Raft messages of one peer without comparing clocks. Both nodes number the frames that carry Raft
- * messages, and repeat the last number that they received. So this node knows that a frame with its own
- * number was sent after it had used that number first. A message that was stuck in a connection is as old as
- * it is.
+ * Finds the earliest time at which a peer can have sent a Raft message, without comparing clocks. Both nodes
+ * number the frames that carry Raft messages, and echo the last number that they received. For example, this
+ * node first sends the number 7 at time t. A frame that echoes 7 must have been sent after t. So a message
+ * that was delayed in the connection is never mistaken for a fresh one.
  *
- * The header of a frame has room for 32 bits: the sender's number, and the repeated one (0: none).
+ * The frame's header has 16 bits for the sender's number, and 16 for the echoed number (0 if there is none).
  */
 export class MessageDates {
   readonly #clock: Pick<Clock, "nowMs">;
   #number: number;
   #usedMs = Number.NEGATIVE_INFINITY;
-  /** By number, modulo `REMEMBERED`: the number, and when it was first used. */
+  /**
+   * Two ring buffers, indexed by frame number modulo `REMEMBERED`: the number, and when it was first sent.
+   */
   readonly #numbers = new Uint16Array(REMEMBERED);
   readonly #timesMs = new Float64Array(REMEMBERED);
   readonly #pauses: PauseDetector;
   #pausesSeen = 0;
-  /** The last number of the peer. */
+  /** The last frame number received from the peer, which this node echoes. */
   #heard = 0;
 
-  /** The first number is random, so that the peer's echo of an earlier process of this node means nothing. */
+  /**
+   * The first frame number is random. After a restart of this node, the peer may still echo a number from
+   * before the restart, which should not match a new one.
+   */
   constructor(env: Pick<Env, "clock" | "random">) {
     this.#clock = env.clock;
     this.#pauses = new PauseDetector(env.clock, PAUSE_MS_MIN);
@@ -49,8 +54,8 @@ export class MessageDates {
   }
 
   /**
-   * Takes the header of a received frame. Returns a time on this node's clock that is not later than when the
-   * frame was sent; negative infinity: there is no such date.
+   * Records the header of a received frame. Returns the earliest time, on this node's clock, at which the
+   * frame can have been sent. Returns negative infinity if the echoed number is unknown.
    */
   received(header: number): number {
     // A node of an earlier version sends no numbers.
@@ -63,19 +68,19 @@ export class MessageDates {
   }
 
   /**
-   * While the machine was suspended, its monotonic clock stood still: earlier times say too little about the
-   * age of a message.
+   * Forgets the recorded times if the machine was suspended. The monotonic clock stands still during a
+   * suspension, so those times would make messages look newer than they are.
    */
   #noticePause(): void {
     const pauses = this.#pauses.check();
     if (pauses === this.#pausesSeen) return;
     this.#pausesSeen = pauses;
     this.#numbers.fill(0);
-    // The current number was used before, too.
+    // Make the next frame take a new number, because the current one also dates from before the suspension.
     this.#usedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The peer may have restarted: its numbers begin anew. */
+  /** Forgets the peer's last frame number, because the peer may have restarted with new numbers. */
   reset(): void {
     this.#heard = 0;
   }

@@ -43,18 +43,21 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
-/** A node is watched while `silentMs` is read at least this often. */
+/** A peer counts as watched, and is pinged more often, for this long after each read of `silentMs`. */
 const WATCHED_MS = 1_000;
-/** A peer is pinged at least this often, since its answer has its wall clock. */
+/**
+ * A peer is pinged at least this often, because its pong carries its wall-clock time, which this node
+ * compares with its own.
+ */
 const CLOCK_MS = 2_000;
 
 /**
- * The connection that this node opens to another one. It reconnects with growing pauses. Pings detect a
+ * The connection that this node opens to another one. It reconnects with exponential backoff. Pings detect a
  * silent peer (a cut cable, a stopped process), for which TCP alone would take many minutes.
  */
 export class OutgoingPeer implements ConnectionHandler, Flushable {
   readonly #node: NodeId;
-  /** Tried in turn, starting with the one at `#addressIndex`. Never empty. */
+  /** The peer's addresses, which are tried one after another, starting at `#addressIndex`. Never empty. */
   #addresses: readonly PeerAddress[];
   #addressIndex = 0;
   readonly #deps: PeersDependencies;
@@ -63,7 +66,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** Gossip is sent at once, not at the end of the turn. */
   readonly #gossipWriter = new ByteWriter();
   readonly #forwards: ForwardTable;
-  /** Dates the messages of the node. */
+  /** Finds the earliest time at which the peer can have sent each of its Raft messages. */
   readonly dates: MessageDates;
   /** When this node sent the last ping that got a response. */
   confirmedAliveMs = Number.NEGATIVE_INFINITY;
@@ -76,13 +79,15 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #hello: PeerHello | undefined;
   #takesParts = false;
   #takesAges = false;
-  /** Was sent with the hello; empty without a secret. */
+  /** The random challenge in this node's hello. Empty if none was sent, or the peer has answered it. */
   #challenge = "";
-  /** The node has answered it. */
+  /**
+   * Whether the peer has answered the challenge correctly, which proves that it knows the cluster's secret.
+   */
   #knowsSecret = false;
-  /** Whether the node takes TLS connections, as far as this one knows. */
+  /** Whether the peer is known to accept TLS connections. */
   #takesTls = false;
-  /** The offset of the unfinished frame of Raft messages in the writer; -1: none. */
+  /** The offset in `#writer` of the unfinished frame of Raft messages (a bundle), or -1 if there is none. */
   #bundleStart = -1;
   #isQueued = false;
   #dropped = 0;
@@ -91,15 +96,16 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** The start of the current attempt to connect. */
   #startedMs = 0;
   /**
-   * The time of the last bytes on this connection, and of the last ones on either connection with the node.
+   * When bytes last arrived on this connection, and when they last arrived on either connection with the
+   * peer.
    */
   #connectionHeardMs = 0;
   #nodeHeardMs: number | undefined;
-  /** Begins with each connection. */
+  /** The peer's silence on the current connection. Each attempt to connect replaces it. */
   #silence: Silence;
   /**
-   * The bytes that were sent on this connection. At the last sweep: those that waited, and those that did not
-   * any more.
+   * `#sentBytes` counts all bytes written to this connection. At the last sweep, `#queuedBytes` of them were
+   * still queued, and the operating system had accepted `#takenBytes`.
    */
   #sentBytes = 0;
   #queuedBytes = 0;
@@ -107,10 +113,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #pingedMs = 0;
   /** The request id of the last ping. */
   #pingNumber = 0;
-  /** The time of the last read of `silentMs`, and of the first one since the node is watched. */
+  /** When `silentMs` was last read, and since when the peer has been watched without interruption. */
   #askedMs = Number.NEGATIVE_INFINITY;
   #watchedSinceMs = 0;
-  /** The last logged reason for a failure: each is logged once, not at each attempt. */
+  /** The last logged reason for a failure. Repeated failures with the same reason are not logged again. */
   #loggedReason = "";
 
   #disconnectedSinceMs = 0;
@@ -132,8 +138,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Takes over new addresses. Returns `false` if the current one is not among them: this connection is then
-   * useless.
+   * Replaces the peer's addresses. Returns `false`, and changes nothing, if the address in use is not among
+   * the new ones. The caller must then open a new connection.
    */
   useAddresses(addresses: readonly PeerAddress[]): boolean {
     const { host, port } = this.#address;
@@ -178,8 +184,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * How long the node has been silent on both connections. Reading this makes the node watched: it is pinged
-   * more often, and only silence since then counts.
+   * How long the peer has been silent on both connections. Reading this property makes the peer "watched" for
+   * `WATCHED_MS`, so that it is pinged more often. Silence from before the watching began does not count,
+   * because pings were rare then.
    */
   get silentMs(): number {
     const nowMs = this.#deps.env.clock.nowMs();
@@ -189,12 +196,12 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return nowMs - Math.max(this.#nodeHeardMs, this.#watchedSinceMs);
   }
 
-  /** Bytes arrived on the incoming connection of the node. */
+  /** Records that bytes have arrived on the connection that the peer opened to this node. */
   heard(): void {
     this.#nodeHeardMs = this.#deps.env.clock.nowMs();
   }
 
-  /** The node is up: ends the pause before the next attempt to connect. */
+  /** Reconnects without waiting for the backoff, because the peer is known to be up. */
   connectNow(): void {
     if (this.#phase !== "waiting") return;
     this.#reconnectTimer?.cancel();
@@ -205,7 +212,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#phase === "ready";
   }
 
-  /** The hello of the node, while it is connected. */
+  /** The peer's hello, while it is connected. */
   get hello(): PeerHello | undefined {
     return this.isConnected ? this.#hello : undefined;
   }
@@ -214,7 +221,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#hello?.program ?? FIRST_RELEASE;
   }
 
-  /** The certificate was checked with the hello, or the node knows the cluster's secret. */
+  /** Whether the peer has proven its identity, by its TLS certificate or by knowing the cluster's secret. */
   get isProven(): boolean {
     return this.#phase === "ready" && (this.#knowsSecret || this.#connection?.encryption !== undefined);
   }
@@ -310,7 +317,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (this.#phase === "ready") this.#ping(this.#deps.env.clock.nowMs());
   }
 
-  /** Sends the current members of shards. Drops them if there is no connection, or the queue is full. */
+  /**
+   * Sends reports of the current members of groups. Drops them if there is no connection, or the queue is
+   * full.
+   */
   report(reports: readonly ConfigurationReport[]): void {
     if (this.#phase !== "ready" || this.#full()) return;
     this.#endBundle();
@@ -336,7 +346,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   onFlush(): void {
     this.#isQueued = false;
     this.flush();
-    // One part in a turn, and only if no bytes wait: what is sent next must not stand behind many parts.
+    // Send at most one part of a long message per turn, and only if the socket's queue is empty. Otherwise a
+    // later heartbeat would wait behind many parts.
     if (this.#long.isEmpty || this.#connection!.queuedBytes > 0) return;
     this.#sendPart();
     if (!this.#long.isEmpty) this.#mark();
@@ -425,7 +436,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#connect();
   }
 
-  /** Returns the bytes after the reply to the preamble, or `undefined` while it is incomplete. */
+  /**
+   * Returns the bytes that follow the peer's reply to the preamble, or `undefined` if that reply is
+   * incomplete, malformed or a refusal.
+   */
   #readPreambleReply(bytes: Uint8Array): Uint8Array | undefined {
     const seen = this.#preambleReply.length === 0 ? bytes : concatBytes([this.#preambleReply, bytes]);
     const reply = parsePreambleReply(seen, 0);
@@ -456,7 +470,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.flush();
   }
 
-  /** The node knows a secret, and wants to see that this one does. Its hello follows. */
+  /**
+   * Checks the peer's proof that it knows the cluster's secret, and answers the peer's challenge with this
+   * node's own proof. The peer sends its hello after that.
+   */
   #answerChallenge(frame: Frame): void {
     const { hello, secrets, self } = this.#deps;
     const { challenge, proof } = decodeChallenge(frame);
@@ -558,10 +575,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (wasReady) this.#disconnectedSinceMs = nowMs;
     else {
       this.#addressIndex = (this.#addressIndex + 1) % this.#addresses.length;
-      // It may have been restarted without a certificate.
+      // The peer may have restarted without a certificate, so stop assuming that it accepts TLS.
       this.#takesTls = false;
     }
-    // Nodes that start together can't connect for a moment. That is no warning.
+    // Nodes that start together cannot connect for a moment, so warn only if the failures persist.
     const isWorthLogging = wasReady || nowMs >= this.#disconnectedSinceMs + limits.peerSilentMsMax;
     if (isWorthLogging && reason !== this.#loggedReason) {
       env.log.warn(wasReady ? "lost the connection to a peer" : "cannot connect to a peer", {
@@ -581,7 +598,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (wasReady) listener.disconnected(this.#node);
   }
 
-  /** `finish`: bytes that were sent still arrive. */
+  /**
+   * With `finish`, bytes that were already written to the socket are still delivered. `destroy` discards
+   * them.
+   */
   #dropConnection(how: "finish" | "destroy"): void {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -606,9 +626,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Pings wait behind a long message. While it is on its way, the peer shows that it is there by taking
-   * bytes. Only bytes that had to wait count: the operating system takes others, whether the peer is there or
-   * not.
+   * Counts the peer as alive if it is reading a backlog, because pings wait behind that backlog and get no
+   * pong. Only progress on bytes that were queued at the last sweep counts. The operating system accepts
+   * other bytes into its buffer even if the peer is dead.
    */
   #noticeProgress(queuedBytes: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;

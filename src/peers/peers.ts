@@ -1,9 +1,9 @@
 /**
  * The connections to the other nodes. Every node connects to every other one, so each pair has two
  * connections. Over its outgoing connection (`outgoing-peer.ts`) a node sends Raft messages and forwards
- * requests. Over an incoming one (`incoming-peer.ts`) it receives them, and replies. So each node supervises
- * its own way of sending, and there is no need to choose between two crossing connections. Gossip uses
- * either.
+ * requests. Over an incoming one (`incoming-peer.ts`) it receives them, and replies. So each node monitors
+ * and reopens the connection on which it sends, and two nodes that connect to each other simultaneously need
+ * not agree on which connection to keep. Gossip uses either connection.
  */
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
@@ -30,9 +30,12 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   membersChanged(): void;
   /** Closes all connections. Pending forwarded requests get an error, as after a lost connection. */
   stop(): void;
-  /** Sorted by id. */
+  /** The state of each outgoing connection, sorted by node id. */
   status(): OutgoingStatus[];
-  /** The fullest queue of bytes to a peer, and of forwarded requests without an answer. */
+  /**
+   * Two maximums over all peers: the bytes that wait to be sent, and the forwarded requests without a
+   * response.
+   */
   readonly queues: readonly QueueStatus[];
   /** Pings all connected nodes now. */
   ping(): void;
@@ -40,7 +43,7 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   isConnected(node: NodeId): boolean;
   /** The hello of `node`, while this node has a connection to it. */
   helloOf(node: NodeId): PeerHello | undefined;
-  /** Whether `node` is connected, and has proven that it is this member of the cluster. */
+  /** Whether `node` is connected, and has proven its identity by a certificate or the cluster's secret. */
   isProven(node: NodeId): boolean;
   /** Raft messages that were dropped because a peer was not connected, or its queue was full. */
   readonly droppedMessages: number;
@@ -78,7 +81,8 @@ class PeerSet implements Peers {
     for (const [node, peer] of this.#outgoing) {
       const current = addresses.get(node);
       if (current === undefined || peer.useAddresses(current)) continue;
-      // The node has moved: connect to its new address. Its own connection to this node may stay open.
+      // The peer's address has changed, so the next loop opens a new outgoing connection. The peer's incoming
+      // connection may stay open.
       this.#outgoing.delete(node);
       this.#droppedByClosed += peer.droppedMessages;
       peer.stop();
@@ -201,7 +205,8 @@ class PeerSet implements Peers {
     let hasLateMessages = false;
     return new IncomingPeer(connection, this.#deps, this.#flushQueue, {
       admitted: (incoming, node) => {
-        // A node has one outgoing connection. If it connects again, its old connection is dead.
+        // A peer opens only one connection to this node. If it connects again, its previous connection is
+        // dead.
         this.#incoming.get(node)?.replace();
         this.#incoming.set(node, incoming);
         this.#outgoing.get(node)?.dates.reset();
@@ -216,8 +221,9 @@ class PeerSet implements Peers {
       left: (incoming, node) => {
         if (this.#incoming.get(node) !== incoming) return;
         this.#incoming.delete(node);
-        // The last messages of a dead leader can arrive after the outgoing connection broke, and cancel the
-        // election.
+        // A broken outgoing connection starts an election if the peer was a leader. But the dead leader's
+        // last messages can still arrive on the incoming connection, and cancel that election. In that case,
+        // report the disconnect again.
         if (hasLateMessages && this.#isStarted && !this.isConnected(node))
           this.#deps.listener.disconnected(node);
       },

@@ -1,25 +1,27 @@
 /**
- * How long a peer has been silent, as far as this node could have heard it. While this process is busy or
- * paused, messages of the peer wait in the operating system, so a long gap between two checks counts only in
- * part.
+ * Measures how long a peer has been silent. While this process is busy or paused, the peer's messages wait
+ * unread in the operating system, which is not the peer's fault. So a long gap between two checks counts only
+ * in part.
  */
 export class Silence {
   readonly #gapMsMax: number;
   #checkedMs: number;
   #silentMs = 0;
 
-  /** `gapMsMax`: how much of the time between two checks counts at most. */
+  /** At most `gapMsMax` of the time between two checks counts as silence. */
   constructor(nowMs: number, gapMsMax: number) {
     this.#checkedMs = nowMs;
     this.#gapMsMax = gapMsMax;
   }
 
-  /** The peer has sent something, or taken some of the bytes that wait for it. */
+  /**
+   * Resets the silence. Call it when the peer has sent something, or has read bytes that were queued for it.
+   */
   end(): void {
     this.#silentMs = 0;
   }
 
-  /** The silence so far. Call it regularly. */
+  /** Returns the milliseconds of silence so far. Call it regularly. */
   check(nowMs: number): number {
     this.#silentMs += Math.min(nowMs - this.#checkedMs, this.#gapMsMax);
     this.#checkedMs = nowMs;

@@ -1,13 +1,13 @@
 /**
- * How many replicas each node should hold: equal nodes equally many, a node with twice the weight twice as
- * many. But a set contains a node only once, and its members are first spread over hosts and zones. If one of
- * three zones has a single node, that node is in every set of three. So these are the most even shares that
- * well-spread sets allow. They are found by water-filling: hosts and zones are nested vessels, each with a
- * least and a greatest content.
+ * Computes how many replicas each node should hold. Ideally, a node's share is proportional to its weight.
+ * But a replica set (the nodes of one group) contains a node only once, and spreading it over hosts and zones
+ * has priority. For example, if one of three zones has a single node, that node is in every set of three. The
+ * result is the most even distribution under these constraints. It is found by water-filling: hosts and zones
+ * are nested vessels, each with a minimum and a maximum number of replicas.
  */
 import type { Domain, FailureDomains } from "./failure-domains.ts";
 
-/** A node's share: exact, and the whole numbers below and above it. */
+/** The number of replicas that a node should hold: as an exact fraction, rounded down, and rounded up. */
 export interface Share {
   readonly share: number;
   readonly low: number;
@@ -17,12 +17,11 @@ export interface Share {
 /** The greatest rounding error in sums of fractions. */
 const ROUNDING = 1e-6;
 
-/** A share with the whole numbers next to it. */
 export function shareOf(share: number): Share {
   return { share, low: Math.floor(share + ROUNDING), high: Math.ceil(share - ROUNDING) };
 }
 
-/** A domain with its least and greatest content, in replicas. */
+/** A failure domain (such as a zone, host or node) with the minimum and maximum number of replicas in it. */
 interface Vessel {
   readonly node: number | undefined;
   readonly weight: number;
@@ -31,7 +30,9 @@ interface Vessel {
   readonly high: number;
 }
 
-/** The share of each node in `shards` sets of `size` members each. */
+/**
+ * Returns how many replicas each node should hold if there are `shards` replica sets of `size` nodes each.
+ */
 export function replicaShares(domains: FailureDomains, shards: number, size: number): Float64Array {
   const shares = new Float64Array(domains.nodes.length);
   const vesselOf = (domain: Domain): Vessel => {
@@ -48,7 +49,9 @@ export function replicaShares(domains: FailureDomains, shards: number, size: num
   return shares;
 }
 
-/** Distributes `amount` by weight, giving no node more than `most` says. The whole amount, if possible. */
+/**
+ * Distributes as much of `amount` as possible in proportion to `weights`. Node `i` gets at most `most[i]`.
+ */
 export function cappedShares(
   weights: readonly number[],
   most: readonly number[],
@@ -70,14 +73,17 @@ function pour(vessel: Vessel, amount: number, shares: Float64Array): void {
   for (const part of vessel.parts) pour(part, held(part, level), shares);
 }
 
-/** The content of a vessel if each node holds `level` per unit of its weight. */
+/**
+ * The number of replicas in `vessel` if each node holds `level` replicas per unit of its weight, clamped to
+ * the vessel's limits.
+ */
 function held(vessel: Vessel, level: number): number {
   let sum = vessel.weight * level;
   for (const part of vessel.parts) sum += held(part, level);
   return Math.min(vessel.high, Math.max(vessel.low, sum));
 }
 
-/** The level at which `parts` hold `amount`, by bisection. */
+/** Finds by bisection the level (replicas per unit of weight) at which `parts` together hold `amount`. */
 function levelFor(parts: readonly Vessel[], amount: number): number {
   const sumAt = (level: number): number => parts.reduce((sum, part) => sum + held(part, level), 0);
   let low = 0;

@@ -1,8 +1,8 @@
 /**
  * The members of a group, and how they change: by joint consensus (thesis §4.3). The first entry of a change
  * adds the new set of voters beside the old one. Once it is committed, a second entry drops the old set. So
- * any number of voters can change in one step, and any two majorities share a member at all times. A change
- * that keeps the voters needs no joint entry.
+ * any number of voters can change at once, and any two majorities share a member at all times. A change that
+ * keeps the voters needs no joint entry.
  *
  * A configuration applies as soon as its entry is appended, committed or not, and is undone when the entry is
  * truncated (§4.1). `ConfigurationHistory` keeps track of that.
@@ -14,7 +14,7 @@ import type { Configuration, Entry } from "../../protocol/peer/peer-messages.ts"
 import { assert } from "../lib/assert.ts";
 import { majority } from "./quorum.ts";
 
-/** A configuration and the index of its entry; 0 for the one that the group was created with. */
+/** A configuration and the index of its log entry. The index is 0 for the group's initial configuration. */
 export interface Membership {
   readonly index: LogIndex;
   readonly configuration: Configuration;
@@ -44,12 +44,12 @@ export function isMember(configuration: Configuration, node: NodeId): boolean {
   return isVoter(configuration, node) || configuration.learners.includes(node);
 }
 
-/** Whether `node` decides everything by itself, and sends the log to no other node. */
+/** Whether `node` is the only voter, and the group has no learners. */
 export function isOnlyMember({ voters, outgoing, learners }: Configuration, node: NodeId): boolean {
   return voters.length === 1 && voters[0] === node && outgoing.length === 0 && learners.length === 0;
 }
 
-/** Whether the group can't decide anything without nodes of `lost`. */
+/** Whether the current or the outgoing voters have no majority without the nodes in `lost`. */
 export function hasLostMajority({ voters, outgoing }: Configuration, lost: ReadonlySet<NodeId>): boolean {
   return [voters, outgoing].some((set) => {
     const left = set.filter((node) => !lost.has(node)).length;
@@ -62,12 +62,15 @@ export function membersOf({ voters, outgoing, learners }: Configuration): readon
   return [...new Set([...voters, ...outgoing, ...learners])].sort();
 }
 
-/** All voters of either set, sorted, each once. */
+/** The current and the outgoing voters, sorted, each once. */
 export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[] {
   return outgoing.length === 0 ? voters : [...new Set([...voters, ...outgoing])].sort();
 }
 
-/** The first configuration on the way from `now`, which is not joint, to `members`. */
+/**
+ * Returns the configuration that starts a change from `now` to `members`. It is a joint one if the voters
+ * change. `now` must not be joint.
+ */
 export function nextConfiguration(now: Configuration, members: Members): Configuration {
   assert(!isJoint(now), "raft: a membership change started before the last one ended");
   const voters = [...members.voters].sort();
@@ -76,14 +79,15 @@ export function nextConfiguration(now: Configuration, members: Members): Configu
 }
 
 /**
- * The next membership change on the way from `now` to `desired`. New members first join as learners, and
- * learners that are not desired leave. The next step then makes all remaining changes that are possible.
+ * Returns the next membership change that leads from `now` towards `desired`. The first change adds the new
+ * members as learners, and removes the learners that are not desired. Later changes do as much of the rest as
+ * is possible.
  *
- * A learner becomes a voter once it has caught up (`mayVote`). A change does not wait for a learner that has
- * not: it stays a learner, and an outgoing voter keeps its vote in its place, a live one if possible. So the
- * number of voters stays as desired.
+ * A learner becomes a voter once it has caught up (`mayVote`). If it has not, the change goes ahead without
+ * promoting it. One of the voters that should leave then stays, a live one if possible, so that the group has
+ * the desired number of voters.
  *
- * `undefined`: nothing is left to do, or nothing is possible now.
+ * Returns `undefined` if no change is needed, or none is possible now.
  */
 export function stepTowards(
   now: Configuration,
@@ -112,7 +116,7 @@ export function withoutOutgoing({ voters, learners }: Configuration): Configurat
   return { voters, outgoing: [], learners };
 }
 
-/** Why `members` are not valid, or `undefined`. */
+/** Returns the reason why `members` is invalid, or `undefined` if it is valid. */
 export function faultOf({ voters, learners }: Members): string | undefined {
   if (voters.length === 0) return "there would be no voter left";
   if (Math.max(voters.length, learners.length) > CONFIGURATION_NODES_MAX) {
@@ -128,10 +132,16 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((node, at) => node === b[at]);
 }
 
-/** The configurations in a log that can still be rolled back. The last one applies. */
+/**
+ * The last committed configuration of a log, followed by the uncommitted ones, which can still be rolled
+ * back. The last of them is in effect.
+ */
 export class ConfigurationHistory {
   #memberships: Membership[];
-  /** For members of the first of these: an earlier configuration from which on they have been members. */
+  /**
+   * For members of `#memberships[0]`: the index of an earlier, discarded configuration since which the node
+   * has been a member without interruption.
+   */
   readonly #joined = new Map<NodeId, LogIndex>();
 
   /** `base` applies at the start. `entries` are the config entries of the log. */
@@ -144,7 +154,7 @@ export class ConfigurationHistory {
     return this.#memberships[this.#memberships.length - 1]!;
   }
 
-  /** Whether `node` is a voter in any configuration that can still apply. */
+  /** Whether `node` is a voter in the current configuration, or in one that a truncation could restore. */
   isVoterOfAny(node: NodeId): boolean {
     for (const { configuration } of this.#memberships) if (isVoter(configuration, node)) return true;
     return false;
@@ -182,7 +192,7 @@ export class ConfigurationHistory {
     }
   }
 
-  /** Entries up to `commit` can't be rolled back: older configurations are forgotten. */
+  /** Discards the configurations before the last committed one, because no truncation can restore them. */
   committed(commit: LogIndex): void {
     while (this.#memberships.length > 1 && this.#memberships[1]!.index <= commit) {
       const { configuration, index } = this.#memberships.shift()!;
@@ -203,6 +213,6 @@ export class ConfigurationHistory {
 /** The members of a group according to a committed entry, as a leader of `term` reported them. */
 export interface CommittedMembers extends Configuration {
   readonly term: number;
-  /** The index of the entry; 0: the initial members. */
+  /** The index of the entry, or 0 for the group's initial members. */
   readonly index: number;
 }

@@ -2,9 +2,9 @@ import { assert } from "../lib/assert.ts";
 import type { RaftConfig } from "./types.ts";
 
 /**
- * The election timer: ticks since this node heard the current leader or granted a vote. The followers of a
- * leader get different timeouts. Any other timeout is drawn at random from [electionTicks, 2 ×
- * electionTicks), so that split votes end (Raft §5.2).
+ * Counts the ticks since this node last heard the current leader or granted a vote. `Election` gives each
+ * follower of a known leader a different, fixed timeout. In all other cases the timeout is random, from
+ * `electionTicks` to just under twice that, so that split votes do not repeat (Raft §5.2).
  */
 export class ElectionTimer {
   readonly #electionTicks: number;
@@ -23,7 +23,10 @@ export class ElectionTimer {
     this.#elapsed++;
   }
 
-  /** The node heard the leader or granted a vote. */
+  /**
+   * Call this when the node hears the leader or grants a vote. A shortened timeout is replaced by a random
+   * one.
+   */
   restart(): void {
     if (this.#isShortened) this.randomize();
     else this.#elapsed = 0;
@@ -52,12 +55,15 @@ export class ElectionTimer {
     this.#timeout = Math.min(this.#timeout, this.#elapsed + ticks);
   }
 
-  /** A shortened timeout leaves another candidate at least `ticks` from now. */
+  /**
+   * If the timeout was shortened, delays it until at least `ticks` from now, to give another candidate time
+   * to win.
+   */
   postpone(ticks: number): void {
     if (this.#isShortened) this.#timeout = Math.max(this.#timeout, this.#elapsed + ticks);
   }
 
-  /** Whether the timeout has passed, and `extra` ticks more. A shortened timeout is not extended. */
+  /** Whether the timeout plus `extra` ticks has passed. `extra` is ignored if the timeout was shortened. */
   expiredBy(extra: number): boolean {
     return this.#elapsed >= this.#timeout + (this.#isShortened ? 0 : extra);
   }

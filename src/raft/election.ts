@@ -9,15 +9,20 @@ import type { Outbox } from "./outbox.ts";
 import type { Patience } from "./patience.ts";
 import { type HardState, type LogFloor, NO_FLOOR, type RaftConfig, type Role } from "./types.ts";
 
-/** After a broken connection, voters campaign this many ticks apart: long enough for an election. */
+/**
+ * When the connection to the leader breaks, the voters campaign this many ticks apart, which is long enough
+ * for one election.
+ */
 const SUCCESSION_TICKS = 2;
-/** If the leader falls silent, its followers campaign one after the other, this many per election timeout. */
+/**
+ * If the leader falls silent, its followers campaign one after another, `electionTicks / RANKS` ticks apart.
+ */
 const RANKS = 5;
 
 /**
- * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1,
- * §5.2, §5.4.1). Two additions to the paper keep a partially connected node, or one that does not know of its
- * removal, from deposing leaders again and again:
+ * Elections as one node sees them: its term, vote and role, and the transitions from follower to leader (Raft
+ * §5.1, §5.2, §5.4.1). Two additions to the paper keep a partially connected node, or one that does not know
+ * of its removal, from deposing leaders again and again:
  *
  * - PreVote: a node asks the others whether it could win before it raises its term (thesis §9.6).
  * - Leader protection: a node ignores candidates if it has heard from a leader within an election timeout
@@ -30,8 +35,8 @@ const RANKS = 5;
  * newer configuration (thesis §4.1).
  *
  * If an earlier replica of the group was dropped from this node, the new one keeps its term and vote. The
- * last entry of the dropped log is called the floor. A commit may have counted on that entry, so this node
- * votes as if it still had it.
+ * last entry of the dropped log is called the floor. A leader may have committed entries because the dropped
+ * replica acknowledged them, so this node votes as if its log still reached the floor.
  */
 export class Election {
   readonly #id: NodeId;
@@ -40,16 +45,21 @@ export class Election {
   readonly #timer: ElectionTimer;
   readonly #patience: Patience;
   readonly #electionTicks: number;
-  /** Leaders rely on this node not to vote for an election timeout after it heard one (`lease.ts`). */
+  /**
+   * Whether leases are on. If so, this node must not vote for an election timeout after it has heard a leader
+   * (`lease.ts`).
+   */
   readonly #usesLeases: boolean;
-  /** The last entry of an earlier replica on this node. */
+  /** The last log entry of an earlier replica of this group that was dropped from this node. */
   readonly #floor: LogFloor;
 
   #role: Role = "follower";
   #term: Term;
   #votedFor: NodeId | undefined;
   #leader: NodeId | undefined;
-  /** The last leader, if the connection to it broke: it is not expected to campaign. */
+  /**
+   * The last leader, if the connection to it broke. It is left out of the order in which the voters campaign.
+   */
   #lostLeader: NodeId | undefined;
   /** The last leader that was heard. */
   #lastLeader: NodeId | undefined;
@@ -58,8 +68,9 @@ export class Election {
   /** Set while this node is a candidate or pre-candidate. */
   #ballot: Ballot | undefined;
   /**
-   * A recent pre-vote that was ignored to protect the leader. Its sender may just have noticed the leader's
-   * death first.
+   * A recent pre-vote request that this node ignored because the leader seemed alive. The sender may just
+   * have noticed the leader's death first, so `onUnreachable` answers the request if this node loses the
+   * leader too.
    */
   #ignoredPreVote: { readonly request: VoteRequest; ticks: number } | undefined;
 
@@ -69,8 +80,8 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
-    // A restarted node may have heard a leader just before its crash, so it assumes that it did. With term 0,
-    // it has never had one.
+    // A restarted node may have heard a leader just before its crash, so it assumes that it did. A node in
+    // term 0 has never had a leader.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
     this.#log = log;
     this.#outbox = outbox;
@@ -96,7 +107,7 @@ export class Election {
     return this.#leader;
   }
 
-  /** One tick of a node that does not lead. */
+  /** Advances the timers, and campaigns if the election timeout has passed. Not called on a leader. */
   tick(): void {
     this.#timer.tick();
     this.#sinceLeader++;
@@ -108,8 +119,9 @@ export class Election {
   }
 
   /**
-   * A learner that hears nothing from its leader sends it a heartbeat reply, because the leader may have
-   * quiesced without it. Voters find out by sending pre-votes.
+   * Sends an unsolicited heartbeat reply from a learner that has not heard its leader for an election
+   * timeout. The group may have quiesced (stopped its heartbeats) while the learner was away, and the reply
+   * wakes the leader. A voter does not need this, because its pre-vote has the same effect.
    */
   #reportToLeader(): void {
     this.#timer.randomize();
@@ -133,8 +145,8 @@ export class Election {
   /** A message of this term's leader arrived. */
   onLeaderHeard(leader: NodeId): void {
     if (this.#role === "leader") broken(`raft: ${leader} and ${this.#id} both lead term ${this.#term}`);
-    // Only the same leader's silence counts as a late message. If the leader has changed, the old one was
-    // lost.
+    // Tell `Patience` how late this message is, but only if the leader is the same. Silence before a new
+    // leader's first message means that the old leader was lost, not that the network is slow.
     if (leader === this.#lastLeader) this.#patience.heardAfter(this.#sinceLeader);
     const isNew = leader !== this.#leader;
     this.#role = "follower";
@@ -148,9 +160,10 @@ export class Election {
   }
 
   /**
-   * The connection to `node` broke. If `node` led, it is probably dead: this node stops protecting it.
-   * The voters campaign in turn, the first one at once, so that they don't split the vote. The order rotates
-   * with the term. With leases, every voter has to wait for its full election timeout.
+   * Handles a broken connection to `node`. If `node` is the leader, it is probably dead, so this node stops
+   * ignoring candidates. The voters campaign one after another, the first at once, so that they do not split
+   * the vote. The order rotates with the term. With leases, this method does nothing, because every voter
+   * must wait for its full election timeout.
    */
   onUnreachable(node: NodeId): void {
     if (node !== this.#leader || this.#role === "leader" || this.#usesLeases) return;
@@ -169,10 +182,10 @@ export class Election {
   }
 
   /**
-   * Sets this follower's election timeout so that the followers campaign in turn if the new leader falls
-   * silent. With the random timeouts of the paper, the first campaign would start later, and two candidates
-   * might split the vote. The first follower waits a little longer than an election timeout: the others may
-   * have heard the leader a little later, and would still protect it.
+   * Sets this follower's election timeout so that the followers campaign one after another if the new leader
+   * falls silent. With the random timeouts of the paper, the first campaign would start later, and two
+   * candidates might split the vote. The first follower waits a little longer than an election timeout: the
+   * other followers may have heard the leader slightly later, and would still ignore candidates.
    */
   #waitByRank(leader: NodeId): void {
     const rank = this.#rankWithout(leader);
@@ -182,8 +195,8 @@ export class Election {
   }
 
   /**
-   * The turn of this node among the voters without `leader`, in an order that rotates with the term;
-   * `undefined`: not a voter.
+   * Returns this node's place (from 0) in the order in which the voters other than `leader` campaign, or
+   * `undefined` if it is not one of them. The order rotates with the term.
    */
   #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
@@ -202,8 +215,8 @@ export class Election {
   }
 
   /**
-   * Asks the others whether they would vote for this node. It raises its term only if a majority would. So a
-   * node that was partitioned can't return with a higher term and depose a working leader.
+   * Asks the other voters whether they would vote for this node, which raises its term only if a majority
+   * would. So a node that was partitioned can't return with a higher term and depose a working leader.
    */
   #becomePreCandidate(): void {
     this.#timer.randomize();
@@ -213,7 +226,10 @@ export class Election {
     this.#requestVotes(true, false);
   }
 
-  /** Campaigns in the next term. `transfer`: on the leader's request (thesis §3.10). */
+  /**
+   * Campaigns in the next term. `transfer` is true if the leader has asked this node to take over (thesis
+   * §3.10).
+   */
   becomeCandidate(transfer: boolean): void {
     if (!this.#isPromotable()) return;
     this.#timer.randomize();
@@ -263,13 +279,15 @@ export class Election {
 
   /** Handles a vote request of this term or a later one. */
   onVoteRequest(request: VoteRequest): void {
-    // A node that can't hear a working leader must not depose it. There is no refusal, because this node's
-    // term says nothing about the candidate's.
+    // Ignore the candidate while the leader seems alive, so that a node that cannot hear the leader does not
+    // depose it. No refusal is sent: it would carry this node's term, which may be lower than the
+    // candidate's.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
     if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;
     if (request.term > this.#term && !request.preVote) this.becomeFollower(request.term);
-    // A pre-vote is about a future term, in which this node has not voted.
+    // This node is free to vote if it has not chosen another node in the request's term. Only a pre-vote can
+    // still have a higher term here, and this node has not voted in that future term.
     const free =
       request.term > this.#term ||
       this.#votedFor === request.from ||
@@ -284,8 +302,8 @@ export class Election {
   }
 
   /**
-   * Whether the only voters are the lost leader, `candidate` and this node. If this node refuses the
-   * candidate, no other node can win, so it need not wait for its turn.
+   * Whether the only voters are the lost leader, `candidate` and this node. If this node then refuses the
+   * candidate, only this node can win, so it may campaign at once.
    */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
@@ -294,9 +312,10 @@ export class Election {
   }
 
   /**
-   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1),
-   * including those of its earlier replicas (the floor). A replica without any configuration refuses, because
-   * it can't be a voter yet: a replica becomes one only after its log names it as a member.
+   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1). That
+   * includes the entries of an earlier, dropped replica on this node (`#floor`). A replica without any
+   * configuration accepts no candidate. It cannot be a voter yet, because a node is promoted only after its
+   * own log names it as a member.
    */
   #isAcceptable({ lastIndex, lastTerm }: VoteRequest): boolean {
     const { membership } = this.#log;
@@ -346,8 +365,8 @@ export class Election {
     const result = this.#ballot.result;
     if (result === "lost") {
       this.becomeFollower(this.#term);
-      // Another candidate ran in this term. In case it lost too, the voters take turns instead of relying on
-      // random timeouts.
+      // Another candidate ran in this term, and may have lost too. Retry in the voters' fixed order, which
+      // avoids a second split vote sooner than random timeouts do.
       if (!reply.preVote && !this.#usesLeases) this.#scheduleCampaign();
     }
     if (result !== "won") return;
@@ -355,7 +374,10 @@ export class Election {
     else this.#becomeLeader();
   }
 
-  /** Whether a leader was heard so recently that it is probably alive (thesis §4.2.3), or may use a lease. */
+  /**
+   * Whether this node must ignore candidates. It must if it leads, if it has heard the leader so recently
+   * that the leader is probably alive (thesis §4.2.3), or if a leader may still hold a lease.
+   */
   #mustProtectLeader(): boolean {
     if (this.#role === "leader") return true;
     return (
@@ -364,7 +386,7 @@ export class Election {
   }
 
   /**
-   * Whether a leader may still use a lease that rests on this node's promise not to vote, not even for
+   * Whether a leader may still hold a lease. Until the lease ends, this node must not vote, not even for
    * itself.
    */
   #mustHonourLease(): boolean {
@@ -372,8 +394,8 @@ export class Election {
   }
 
   /**
-   * Whether this node is a voter now, or would be if uncommitted changes were rolled back, and its log
-   * reaches the floor.
+   * Whether this node may campaign. It must be a voter, now or after a rollback of uncommitted changes. Its
+   * log must also be at least as new as that of any earlier replica on this node.
    */
   #isPromotable(): boolean {
     return this.#log.isVoterOfAny(this.#id) && this.hasFormerLog;

@@ -33,9 +33,9 @@ interface VoterSet {
 }
 
 /**
- * A leader's state, from its election until it steps down (Raft figure 2, "volatile state on leaders"). Calls
- * only update this state. `fill` works out what to send, once per Output, so everything proposed since the
- * last Output leaves in one append per follower.
+ * A leader's state, from its election until it steps down (Raft figure 2, "volatile state on leaders").
+ * Proposals and replies only update this state, and send nothing. `fill` builds the messages once per
+ * `Output`, so everything proposed since the last Output leaves in one append per follower.
  */
 export class Leadership {
   readonly #config: RaftConfig;
@@ -45,12 +45,18 @@ export class Leadership {
   readonly #patience: Patience;
   /** All other members, sorted. */
   #followers: readonly Progress[] = [];
-  /** The set of voters; in a joint configuration, the new and the outgoing ones. Each set has to agree. */
+  /**
+   * One set of voters, or in a joint configuration two: the new voters, then the outgoing ones. A decision
+   * needs a majority of each set.
+   */
   #voterSets: readonly VoterSet[] = [];
-  /** The first entry of this term. Exactly the entries from here on are of this term. */
+  /** The index of this term's first entry. All later entries are of this term too. */
   readonly #termStart: LogIndex;
   readonly #lease: Lease;
-  /** This node is the only voter, so the vote that elected it may not be durable yet. */
+  /**
+   * Whether this node was the only voter when it was elected. If so, it won without waiting for the disk, and
+   * its term and vote may not be durable yet.
+   */
   readonly #electedAlone: boolean;
   /** The number of ticks since this node became the leader. */
   #now = 0;
@@ -59,8 +65,8 @@ export class Leadership {
   #transfer: { readonly to: Progress; readonly since: number; sent: boolean } | undefined;
   #snapshots: SnapshotRequest[] = [];
   /**
-   * Where the log ended at the last two multiples of an election timeout. A member that has everything up to
-   * the older one has caught up.
+   * The log's last index is sampled once per election timeout, and these are the last two samples. A member
+   * whose log reaches the older sample counts as caught up.
    */
   #newerLogEnd: LogIndex;
   #olderLogEnd: LogIndex;
@@ -94,8 +100,9 @@ export class Leadership {
   }
 
   /**
-   * Whether the follower is active and has really answered. A follower counts as active without any answer
-   * after an election, after the group wakes up, or for a while after its connection broke (`Progress`).
+   * Whether the follower is active and has actually answered. `isActive` alone is not enough: it is also true
+   * for an election timeout after an election, a wake-up of the group, or the last answer on a broken
+   * connection.
    */
   #responds(follower: Progress): boolean {
     return follower.hasAnswered && this.isActive(follower);
@@ -114,13 +121,16 @@ export class Leadership {
     return false;
   }
 
-  /** A configuration without this node is committed: another node has to lead (thesis §4.2.2). */
+  /**
+   * Whether a configuration in which this node is not a voter is committed. If so, it must step down (thesis
+   * §4.2.2).
+   */
   get isRemoved(): boolean {
     const { index, configuration } = this.#log.membership;
     return index <= this.#log.commit && !isVoter(configuration, this.#config.id);
   }
 
-  /** A leadership transfer is in progress: proposals wait for the next leader (thesis §3.10). */
+  /** Whether a leadership transfer is in progress, during which proposals are refused (thesis §3.10). */
   get isTransferring(): boolean {
     return this.#transfer !== undefined;
   }
@@ -138,7 +148,7 @@ export class Leadership {
     }
   }
 
-  /** Appends a batch of commands. */
+  /** Appends one entry of commands, and returns its index. */
   propose(data: Uint8Array): LogIndex {
     return this.#log.append(this.#term, "commands", data);
   }
@@ -169,7 +179,7 @@ export class Leadership {
   /**
    * Whether a majority of `voters` responds, so that the change can be committed. A change that stays
    * uncommitted would block all later ones. A leader that was just elected or woke up counts all followers as
-   * active, so only those that have answered it count here.
+   * active, so this check also requires an actual answer.
    */
   #majorityResponds(voters: readonly NodeId[]): boolean {
     const heard = voters.filter((voter) => {
@@ -181,9 +191,9 @@ export class Leadership {
   }
 
   /**
-   * Whether a member responds, and has everything that the leader's log had an election timeout ago, its own
-   * membership included. Its `probe` state doesn't matter: after a broken connection, no append would end
-   * that state in an idle group.
+   * Whether `node` responds, has every entry that the leader had one to two election timeouts ago, and has
+   * the latest configuration. The follower may be in the state `probe`. A broken connection puts it there,
+   * and in an idle group no append would ever end that state.
    */
   isCaughtUp(node: NodeId): boolean {
     const follower = this.#find(node);
@@ -278,7 +288,7 @@ export class Leadership {
     this.#find(node)?.forget();
   }
 
-  /** The owner has sent a snapshot up to `index`, and `node` has installed it. */
+  /** Records that `node` has installed a snapshot up to `index`. */
   onSnapshotDone(node: NodeId, index: LogIndex): void {
     this.#find(node)?.gotSnapshot(index);
   }
@@ -290,15 +300,15 @@ export class Leadership {
   /**
    * Returns the read round (`reads.ts`) of a read that arrives at `now`. The read must wait until a majority
    * confirms the round, because another node may have become the leader and committed newer writes without
-   * this node's knowledge (thesis §6.4). Reads between two Outputs share one round. A read that accepts a
-   * lease gets a round that is granted at once, if a lease holds.
+   * this node's knowledge (thesis §6.4). Reads between two Outputs share one round. If `byLease` is true and
+   * the leader holds a lease, the round is granted at once.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
-    // The round that started the lease was granted, so this leader's commit index includes its predecessors'
-    // commits.
+    // A lease starts only after this leader has committed an entry of its own term, so its commit index
+    // includes everything that earlier leaders committed.
     const round = this.#reads.grantNow(this.#log.commit);
-    // Renewed before it expires, so that a steady stream of reads always finds a lease.
+    // Renew the lease before it expires, so that a steady stream of reads never has to wait for a majority.
     if (this.#lease.isHalfOver(now) && this.#reads.newestWaiting === 0) this.#reads.renew(now);
     return round;
   }
@@ -309,8 +319,9 @@ export class Leadership {
   }
 
   /**
-   * Ends the lease after a pause that the clock may have missed. The unconfirmed rounds also began before
-   * that pause, so they may still confirm reads, but must not start a new lease.
+   * Ends the lease after a suspension of the machine, during which the clock may have stood still. Read
+   * rounds that are still unconfirmed began before the suspension too. They may still grant their reads, but
+   * must not start a new lease.
    */
   endLease(): void {
     this.#lease.interrupt();
@@ -335,7 +346,7 @@ export class Leadership {
     const first = this.#log.commit < this.#termStart;
     this.#log.commitTo(logIndex(reached));
     for (const follower of this.#followers) follower.committed(this.#log.commit);
-    // Reads have waited for the first commit of this term.
+    // No read is granted before the first commit of the term, so some may be waiting.
     if (first) this.#grantReads();
     this.#leaveJoint();
   }
@@ -366,7 +377,8 @@ export class Leadership {
   fill(outbox: Outbox): void {
     const closed = this.#reads.close(this.#log.commit);
     if (this.#mustWaitForSync()) return;
-    // Appends first: a follower that gets both then learns of a commit together with the entries.
+    // Send appends before heartbeats, so that a follower that gets both learns the commit index together with
+    // the entries.
     for (const follower of this.#followers) this.#sendAppends(follower, outbox);
     if (closed || this.#heartbeatDue) this.#sendHeartbeats(outbox);
     // A single voter confirms its reads itself.
@@ -390,9 +402,9 @@ export class Leadership {
   }
 
   /**
-   * Tells the most up-to-date voter to campaign at once, as this leader steps down for lack of a majority.
-   * The network may lose only the messages to this node. The followers have then heard its heartbeats until
-   * now, and would wait for another election timeout.
+   * Tells the most up-to-date voter to campaign at once, when this leader steps down because it hears no
+   * majority. The network may be dropping only the messages to this node. In that case the followers have
+   * heard its heartbeats until now, and would otherwise wait a full election timeout.
    *
    * The leader sends nothing if messages have recently been late. The network may then just be slow, and the
    * followers decide for themselves whether they need another leader.
@@ -407,14 +419,15 @@ export class Leadership {
   }
 
   /**
-   * A single voter's new term is recorded only on its own disk. Learners must not hear of the term before its
-   * first entry is durable: after a crash the node might lead the same term again, with other entries.
+   * Whether a leader that elected itself alone must still hold back its messages. Only its own disk records
+   * its term, so learners must not hear of the term before the term's first entry is durable. Otherwise the
+   * node could crash, and lead the same term again with different entries.
    */
   #mustWaitForSync(): boolean {
     return this.#electedAlone && this.#log.persisted < this.#termStart;
   }
 
-  /** The followers found to need a snapshot, handed out once. */
+  /** Returns the followers that were found to need a snapshot since the last call. */
   takeSnapshots(): readonly SnapshotRequest[] {
     if (this.#snapshots.length === 0) return NOTHING;
     const snapshots = this.#snapshots;
@@ -457,7 +470,7 @@ export class Leadership {
     }
   }
 
-  /** The log no longer has the entries that this follower needs. */
+  /** Requests a snapshot for a follower whose next entries have been compacted. */
   #wantSnapshot(follower: Progress): void {
     follower.needsSnapshot();
     this.#snapshots.push({ to: follower.node, index: indexPlus(this.#log.firstIndex, -1) });
@@ -484,9 +497,9 @@ export class Leadership {
   }
 
   /**
-   * Whether the group can quiesce: nothing is in progress, and every member responds and is up to date. A
-   * silent learner does not prevent it, because its node may be away for years
-   * (`docs/internals/decisions/learners.md`). It reports back when it returns (`Election.tick`).
+   * Whether the group can quiesce, that is, stop its heartbeats. Nothing may be in progress, and every member
+   * must respond and be up to date. Silent learners are exempt, because their nodes may be away for years
+   * (`docs/internals/decisions/learners.md`). A learner wakes the leader when it returns (`Election.tick`).
    */
   get canQuiesce(): boolean {
     const log = this.#log;
@@ -505,7 +518,7 @@ export class Leadership {
     return !this.isActive(follower) && !isVoter(this.#log.membership.configuration, follower.node);
   }
 
-  /** Sends heartbeats ahead of the next Output. */
+  /** Sends heartbeats now, for a node that is too busy to tick and to take the next `Output`. */
   keepAlive(outbox: Outbox): void {
     if (!this.#mustWaitForSync()) this.#sendHeartbeats(outbox);
   }
@@ -539,7 +552,8 @@ export class Leadership {
         term: this.#term,
         commit,
         readRound,
-        // A learner that may lack entries must not quiesce: it answers if it gets this heartbeat.
+        // A silent learner may lack entries, so it is not told to quiesce. If this heartbeat reaches it, its
+        // reply wakes the leader.
         quiesce: quiesce && !this.#isSilentLearner(follower),
       });
     }
@@ -564,7 +578,9 @@ export class Leadership {
     if (openedAt !== undefined) this.#lease.confirmed(openedAt);
   }
 
-  /** The target of the transfer is up to date, and `timeoutNow` was not sent yet. */
+  /**
+   * Whether the target of a leadership transfer has the whole log, and has not been sent `timeoutNow` yet.
+   */
   #isTransferReady(): boolean {
     const transfer = this.#transfer;
     return transfer !== undefined && !transfer.sent && transfer.to.match === this.#log.lastIndex;

@@ -15,8 +15,9 @@ import { NOTHING } from "./outbox.ts";
 import type { Install, LogReader, ReceivedSnapshot } from "./types.ts";
 
 /**
- * The log as Raft sees it: the owner's part, read through a `LogReader`, followed by the tail that the next
- * Output will carry. A tail that starts at or before the owner's last entry truncates the owner's log there.
+ * The log as the Raft core sees it, in two parts. The core's owner (the replica) stores the first part, which
+ * the core reads through a `LogReader`. The tail follows: new entries in memory, which the next `Output`
+ * hands to the owner. If the tail overlaps the stored entries, it replaces them from its first index on.
  *
  *     firstIndex ... delivered ≤ min(commit, persisted)   persisted < tail ... lastIndex
  *
@@ -26,7 +27,10 @@ import type { Install, LogReader, ReceivedSnapshot } from "./types.ts";
 export class RaftLog {
   readonly #owner: LogReader;
   readonly #history: ConfigurationHistory;
-  /** The owner's log, or the empty one that will replace it once the owner has carried out `#install`. */
+  /**
+   * Normally `#owner`. While a snapshot waits in `#install`, this is an empty log that ends at the snapshot's
+   * index.
+   */
   #stored: LogReader;
   #install: Install | undefined;
   #tail: Entry[] = [];
@@ -69,12 +73,12 @@ export class RaftLog {
     return this.#history.current;
   }
 
-  /** See `ConfigurationHistory`. */
+  /** See `ConfigurationHistory.memberSince`. */
   memberSince(node: NodeId): LogIndex {
     return this.#history.memberSince(node);
   }
 
-  /** Whether `node` is a voter in any configuration that can still apply. */
+  /** Whether `node` is a voter in the current configuration, or in one that a truncation could restore. */
   isVoterOfAny(node: NodeId): boolean {
     return this.#history.isVoterOfAny(node);
   }
@@ -101,7 +105,10 @@ export class RaftLog {
     return this.#commit;
   }
 
-  /** The term of an entry, or of the one just before `firstIndex`; `undefined` elsewhere. */
+  /**
+   * Returns the term of the entry at `index`, which may be from `firstIndex - 1` to `lastIndex`. Returns
+   * `undefined` for any other index.
+   */
   term(index: LogIndex): Term | undefined {
     if (index > this.#last) return undefined;
     if (index === this.#last) return this.#lastTerm;
@@ -170,10 +177,11 @@ export class RaftLog {
   }
 
   /**
-   * The last index up to `index` whose term is at most `maxTerm`. Suppose that another log has the term
-   * `maxTerm` at `index`. Terms never decrease along a log, so the later terms in this log can't match any of
-   * its entries up to there. Each round trip thus skips whole terms in the search for the last matching entry
-   * (Raft §5.3, end). The search stops just before the first entry.
+   * Returns the last index up to `index` whose term is at most `maxTerm`, going back no further than
+   * `firstIndex - 1`. After a rejected append, leader and follower use it to skip whole terms in their search
+   * for the last matching entry (Raft §5.3, end). For example, if the other log has term 4 at index 9, none
+   * of its earlier entries has a higher term. So entries of term 5 or more up to index 9 in this log cannot
+   * match.
    */
   lastWithTermUpTo(index: LogIndex, maxTerm: Term): LogIndex {
     let at = logIndex(Math.min(index, this.#last));
@@ -197,9 +205,9 @@ export class RaftLog {
   }
 
   /**
-   * Replaces the log by a snapshot that is newer than the commit index and not part of this log. It counts as
-   * durable from now on, because the owner completes the `Install` before it carries out anything that
-   * follows.
+   * Replaces the log by a snapshot that is newer than the commit index and not part of this log. The snapshot
+   * counts as durable from now on, because the owner completes the `Install` before it carries out anything
+   * that follows.
    */
   install({ index, lastTerm, membership }: ReceivedSnapshot): void {
     assert(
@@ -222,7 +230,9 @@ export class RaftLog {
     return this.#install !== undefined;
   }
 
-  /** The snapshot that the owner has to install before anything else, handed out once. */
+  /**
+   * Returns the snapshot that the core's owner must install before anything else. Each is returned only once.
+   */
   takeInstall(): Install | undefined {
     const install = this.#install;
     this.#install = undefined;
@@ -230,7 +240,10 @@ export class RaftLog {
     return install;
   }
 
-  /** The log is durable up to `index`, unless the entry there no longer has `entryTerm`. */
+  /**
+   * Records that the log is durable up to `index`. Ignores the report if the entry there has since been
+   * replaced, so that its term is not `entryTerm`.
+   */
   persistedTo(index: LogIndex, entryTerm: Term): void {
     if (index <= this.#persisted) return;
     // The owner can't have written an entry that is still in the tail or has another term. So this report
@@ -243,7 +256,10 @@ export class RaftLog {
     return this.#tail.length > 0;
   }
 
-  /** The entries to append, handed out once. The log reads them from the owner from now on. */
+  /**
+   * Returns the new entries and forgets them. The core's owner must append them to the stored log, from which
+   * they are read from now on.
+   */
   takeTail(): readonly Entry[] {
     if (this.#tail.length === 0) return NOTHING;
     const tail = this.#tail;
@@ -273,8 +289,8 @@ export class RaftLog {
   }
 
   /**
-   * Compacted entries are skipped: the owner compacts only entries that it has applied, perhaps before a
-   * restart.
+   * The index of the next entry to apply. Compacted entries are skipped, because only applied entries are
+   * ever compacted.
    */
   #nextToDeliver(): LogIndex {
     return logIndex(Math.max(this.#delivered + 1, this.#stored.firstIndex));

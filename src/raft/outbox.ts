@@ -1,6 +1,6 @@
 import type { RaftMessage } from "../../protocol/peer/peer-messages.ts";
 
-/** The empty list of an Output. */
+/** A shared empty array, which saves an allocation for each empty list in an `Output`. */
 export const NOTHING: readonly never[] = Object.freeze([]);
 
 /**

@@ -1,11 +1,11 @@
 /**
- * This many late messages in a short time show that the network is slow or loses packets. A single cut is one
- * or two.
+ * This many late messages within `SPAN` show that the network is slow or loses packets. A single brief outage
+ * causes only one or two.
  */
 const LATE_MIN = 3;
 /**
- * In election timeouts: the longest silence that counts as late, the short time, and how long a node then
- * stays patient.
+ * These three are in election timeouts. A message is late if it ends a silence of more than 0.5 and at most
+ * `LATE_MAX`. `LATE_MIN` late messages within `SPAN` extend the timeout, and the extension lasts for `HOLD`.
  */
 const LATE_MAX = 1.4;
 const SPAN = 6;
@@ -13,10 +13,11 @@ const HOLD = 20;
 
 /**
  * How long a node may be silent before it counts as dead: an election timeout, and more while messages often
- * arrive late. On a network that loses packets, TCP repeats them after 0.2 s, 0.6 s, 1.4 s and so on. With a
- * fixed timeout, working leaders would be replaced again and again, and a new one is no better.
+ * arrive late. On a network that loses packets, TCP retransmits them after 0.2 s, 0.6 s, 1.4 s and so on.
+ * With a fixed timeout, working leaders would be replaced again and again, although a new leader would suffer
+ * the same delays.
  *
- * Leases do not depend on this: the promises behind them last for an election timeout.
+ * Leases are not extended: a voter's promise not to vote always lasts for one plain election timeout.
  */
 export class Patience {
   readonly #electionTicks: number;
@@ -35,7 +36,10 @@ export class Patience {
     this.#now++;
   }
 
-  /** The group was quiescent, for an unknown time: what the network was like before says nothing. */
+  /**
+   * Forgets the late messages when the group wakes up. It was idle for an unknown time, so they say nothing
+   * about the network now.
+   */
   reset(): void {
     this.#late = [];
     this.#until = 0;
@@ -55,9 +59,11 @@ export class Patience {
   /** A node was heard after `gap` ticks of silence. */
   heardAfter(gap: number): void {
     const timeout = this.#electionTicks;
-    // A longer silence was a cut or a dead node, and patience would only delay the next election.
+    // A short silence is normal. One beyond `LATE_MAX` was a partition or a dead node, for which a longer
+    // timeout would only delay the next election.
     if (2 * gap <= timeout || gap > LATE_MAX * timeout) return;
-    // When a cut ends, several nodes are heard again at once.
+    // Count at most one late message per election timeout, because several nodes are heard again at once when
+    // a partition ends.
     const last = this.#late.at(-1);
     if (last !== undefined && this.#now - last.at < timeout) return;
     this.#late.push({ at: this.#now, gap });

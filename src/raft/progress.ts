@@ -12,21 +12,24 @@ export type FlowLimits = Pick<RaftConfig, "appendBytesMax" | "inflightAppendsMax
  *
  * - `probe`: the last matching entry is unknown. The leader sends one append at a time until one is accepted.
  * - `replicate`: the logs match. The leader pipelines appends up to the limits (thesis §10.2.1), and `next`
- *   moves on with what was sent. A lost append shows when the follower rejects the one after it, or a nudge;
- *   then the state is `probe` again.
+ *   moves on with what was sent. If an append is lost, the follower rejects the next one, which may be an
+ *   empty append (a "nudge"). The state then returns to `probe`.
  * - `snapshot`: the follower needs entries that were compacted (thesis §5). Nothing is sent until it has the
  *   snapshot, the snapshot failed, or the follower got those entries in another way.
  */
 export class Progress {
   readonly node: NodeId;
   readonly #limits: FlowLimits;
-  /** The leader's tick at which this follower was last heard, or added if it never was. */
+  /**
+   * The leader's tick count when it last heard this follower. It starts as the tick at which tracking began.
+   */
   heardAt: number;
   /**
-   * Whether it has answered since this leader was elected or woke up, and since the connection last broke.
+   * Whether the follower has answered since the latest of these events: the leader's election, a wake-up of
+   * the group, and a broken connection.
    */
   hasAnswered = false;
-  /** The newest read round that it confirmed. */
+  /** The newest read round (`reads.ts`) that the follower has confirmed. */
   confirmedRound = 0;
 
   #state: ProgressState = "probe";
@@ -36,12 +39,12 @@ export class Progress {
   /** Last index and bytes of each append in flight, oldest first. */
   #inflight: { readonly last: LogIndex; readonly bytes: number }[] = [];
   #inflightBytes = 0;
-  /** The next append does not fit beside what is in flight. */
+  /** Whether the next append would exceed the limit on the bytes in flight. */
   #full = false;
   #nudge = false;
-  /** The highest commit index that was sent to it. */
+  /** The highest commit index that was sent to the follower. */
   #toldCommit: LogIndex = INDEX_ZERO;
-  /** It wants to know when more of its entries are committed. */
+  /** Whether the follower has asked to be told as soon as the commit index advances. */
   #asksForCommit = false;
   /** Since when the leader has waited for the answer to a probe, or for `match` to move. */
   #waitingSince: number;
@@ -62,8 +65,8 @@ export class Progress {
   }
 
   /**
-   * The leader was quiescent, for an unknown time. A follower that was active gets a full election timeout to
-   * answer again.
+   * Called when the group wakes up after it was quiescent (idle) for an unknown time. A follower that was
+   * active before gets a full election timeout to answer again.
    */
   slept(wasActive: boolean, now: number): void {
     this.hasAnswered = false;
@@ -88,7 +91,8 @@ export class Progress {
   wantsAppend(lastIndex: LogIndex): boolean {
     if (this.#state === "snapshot") return false;
     if (this.#nudge) return true;
-    // A probe may carry no entries and still ask a question.
+    // Even without new entries, a probe is needed while it is unknown whether the follower has the entry
+    // before `next`.
     if (this.#state === "probe") {
       return !this.#probeSent && (this.#next <= lastIndex || this.#match < this.#next - 1);
     }
@@ -96,7 +100,10 @@ export class Progress {
     return !this.#full && this.#inflight.length < this.#limits.inflightAppendsMax;
   }
 
-  /** It may have asked what is committed. That does not matter if it knows that of all its entries. */
+  /**
+   * Handles a heartbeat reply that may be a request for the commit index (`RaftCore.askForCommit`). Does
+   * nothing if the follower was already told that all its entries are committed.
+   */
   mayAskForCommit(commit: LogIndex): void {
     if (this.#match <= this.#toldCommit) return;
     this.#asksForCommit = true;
@@ -104,8 +111,8 @@ export class Progress {
   }
 
   /**
-   * The commit index has moved. A follower that asks for it gets it without waiting for new entries or a
-   * heartbeat.
+   * Called when the commit index advances. If the follower has asked for the commit index, this schedules an
+   * empty append, so that it need not wait for new entries or a heartbeat.
    */
   committed(commit: LogIndex): void {
     if (this.#asksForCommit && this.#state === "replicate" && commit > this.#toldCommit) this.#nudge = true;
@@ -118,8 +125,8 @@ export class Progress {
   }
 
   /**
-   * Whether to send an empty append: it asks whether earlier ones arrived, and tells what is committed. True
-   * once per nudge.
+   * Returns whether an empty append (a "nudge") is due, and clears the flag. A nudge checks that earlier
+   * appends have arrived, and carries the commit index.
    */
   takeNudge(): boolean {
     const nudge = this.#nudge;
@@ -133,8 +140,8 @@ export class Progress {
   }
 
   /**
-   * Records an append of `bytes` with the entries from `next` to `last`. Returns false if it has to wait for
-   * room.
+   * Records an append of `bytes` with the entries from `next` to `last`. Returns `false`, and the append must
+   * wait, if too many bytes are in flight.
    */
   send(last: LogIndex, bytes: number, now: number): boolean {
     if (this.#state === "probe") {
@@ -158,22 +165,25 @@ export class Progress {
     this.#restart("snapshot", this.#next);
   }
 
-  /** The sender reports a snapshot up to `index` as installed. The probe after it will confirm that. */
+  /**
+   * Called when the follower is reported to have installed a snapshot up to `index`. The next probe confirms
+   * that.
+   */
   gotSnapshot(index: LogIndex): void {
     if (this.#state === "snapshot") this.#restart("probe", logIndex(Math.max(this.#match, index) + 1));
   }
 
   /**
-   * The sender reports the snapshot as failed, but it may have arrived. So a probe asks whether the follower
-   * has what comes before `first`, where the leader's log starts.
+   * Called when the transfer of a snapshot is reported as failed. The snapshot may have arrived anyway, so
+   * the leader probes at `first`, the start of its log, before it sends another.
    */
   missedSnapshot(first: LogIndex, now: number): void {
     if (this.#state === "snapshot") this.waitAt(first, now);
   }
 
   /**
-   * The follower's log matches the leader's up to `index`. Returns whether that is new. The leader's log
-   * starts after `compacted`.
+   * Records that the follower's log matches the leader's up to `index`, and returns whether `match` has
+   * advanced. `compacted` is the last index that the leader's log has compacted.
    */
   accepted(index: LogIndex, compacted: LogIndex, now: number): boolean {
     if (index < this.#match) return false;
@@ -205,14 +215,17 @@ export class Progress {
   }
 
   /**
-   * The follower may have lost what it acknowledged. Only for learners, and for a voter that an operator has
-   * readmitted with another data directory.
+   * Resets `match`, because the follower may have lost entries that it acknowledged. Allowed only for a
+   * learner, or for a voter that an operator has readmitted with another data directory.
    */
   forget(): void {
     this.#match = INDEX_ZERO;
   }
 
-  /** The follower lacked the entry before an append. The logs may match up to `agree`. */
+  /**
+   * Goes back to probing after the follower rejected an append. `agree` is the last index at which the two
+   * logs may still match.
+   */
   rejected(agree: LogIndex): void {
     this.#restart("probe", logIndex(Math.max(this.#match, agree) + 1));
   }
@@ -234,12 +247,13 @@ export class Progress {
    * later heartbeat.
    */
   unreachable(now: number): void {
-    // The answers came over the old connection. A leader that quiesced now would not notice that the follower
-    // is gone.
+    // Require a new answer. Otherwise the leader could quiesce (stop its heartbeats) now, and would never
+    // notice that the follower is gone.
     this.hasAnswered = false;
     // The sender of a snapshot resumes it when the connection is back, or reports its failure.
     if (this.#state === "snapshot") return;
-    // A probe's `next` may be above `match` and still be the best guess: a new leader's `match` is 0.
+    // In the state `probe`, keep `next`. Going back to `match + 1` could resend the whole log, because a new
+    // leader's `match` is 0.
     this.waitAt(this.#state === "probe" ? this.#next : indexPlus(this.#match, 1), now);
   }
 

@@ -1,8 +1,7 @@
 /**
- * Majorities. Elections, commits, read confirmations and a leader's check that it is still heard all ask what
- * a majority has said or reached. A joint configuration has two sets of voters, and both have to agree
- * (thesis §4.3). So a decision of either set alone, before or after the change, shares a voter with every
- * decision during the change.
+ * Computes majorities for elections, commits, read confirmations and the leader's check that it still has a
+ * quorum. A joint configuration has an old and a new set of voters, and needs a majority of each (thesis
+ * §4.3). So every majority during a change overlaps with every majority before or after it.
  */
 import type { NodeId } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer/peer-messages.ts";

@@ -11,8 +11,8 @@
  * follower. The owner reports its sync, and passes in a follower's reply. Two of three members now have the
  * entry, so the Output after that holds it as committed.
  *
- * - Elections (`election.ts`; Raft §5.2, §5.4.1) use PreVote and protect a leader that is still heard (thesis
- *   §9.6, §4.2.3).
+ * - Elections (`election.ts`; Raft §5.2, §5.4.1) use PreVote, and voters ignore candidates while they hear a
+ *   leader (thesis §9.6, §4.2.3).
  * - Replication (`leadership.ts`, `progress.ts`, `log.ts`; Raft §5.3) pipelines appends. The leader writes
  *   its own log while its followers write theirs (thesis §10.2.1).
  * - Members change by joint consensus, and join as learners (`configuration.ts`; thesis §4.2.1, §4.3).
@@ -28,7 +28,7 @@
  * - It does not watch nodes. The owner reports broken connections (`unreachable`), also for quiescent groups.
  * - It does not recognise repeated commands (thesis §6.3): the state machine does.
  *
- * This file routes each call, plays the follower and assembles the Output.
+ * This file dispatches each call, implements the follower's side of replication and assembles the Output.
  */
 
 import {
@@ -74,8 +74,8 @@ import type {
 const COMMITTED_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * Raft need not store the commit index, but a stored one lets a restarted node apply its log before it hears
- * from a leader. An Output with entries also stores the commit index once that is this many entries ahead of
- * the stored one.
+ * from a leader. Once the commit index is this far ahead of the stored one, it is written together with the
+ * next entries.
  */
 const COMMIT_LAG_MAX = 1024;
 const NO_DATA = new Uint8Array(0);
@@ -107,8 +107,8 @@ class Raft implements RaftCore {
   /** The last HardState that an Output carried. */
   #written: HardState;
   /**
-   * Whether a crash could erase every term that this node has been in. After such a crash it would not know
-   * that a leader ever existed, and would break the promise that leases rely on (`lease.ts`).
+   * Whether leases are on and this node has no durable term yet. After a crash it would not know that a
+   * leader ever existed, and could vote while that leader still holds a lease (`lease.ts`).
    */
   #mayForgetTerms: boolean;
 
@@ -184,7 +184,10 @@ class Raft implements RaftCore {
     if (this.#log.commit < this.#log.lastIndex) this.#switchToLeader();
   }
 
-  /** An unsolicited reply wakes the leader, which resumes its heartbeats, and asks it what is committed. */
+  /**
+   * Sends the leader an unsolicited heartbeat reply. This wakes a quiescent leader, which resumes its
+   * heartbeats. The leader also takes the reply as a request for the commit index.
+   */
   #switchToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
     const { id } = this.#config;
@@ -223,7 +226,8 @@ class Raft implements RaftCore {
     if (message.term < this.term) this.#answerOld(message);
     else if (message.kind === "vote") this.#election.onVoteRequest(message);
     else if (message.kind === "voteReply" && message.preVote && message.granted) {
-      // The reply's term is the one after this node's, and may never begin: it is not adopted.
+      // A granted pre-vote carries the term in which this node would campaign. That term may never begin, so
+      // this node does not adopt it.
       this.#election.onVoteReply(message);
     } else {
       if (message.term > this.term) this.#election.becomeFollower(message.term);
@@ -343,8 +347,8 @@ class Raft implements RaftCore {
   }
 
   unreachable(node: NodeId): void {
-    // In a quiescent group, this also wakes the leader if it is alive. Otherwise two awake followers would
-    // wait in vain for its heartbeats, and elect another leader.
+    // On a quiescent follower, `wake` also sends a message that wakes the leader, if it is alive. Otherwise
+    // the awakened followers would get no heartbeats, and would replace a healthy leader.
     this.wake();
     this.#leadership?.onUnreachable(node);
     this.#election.onUnreachable(node);
@@ -436,7 +440,10 @@ class Raft implements RaftCore {
     };
   }
 
-  /** Starts or ends leadership after the election or a membership change decided it. */
+  /**
+   * Creates or drops `#leadership` to match this node's role. A leader that has been removed from the voters
+   * steps down first.
+   */
   #updateRole(): void {
     if (this.#leadership?.isRemoved === true && this.#election.role === "leader") {
       this.#leadership.transferAfterRemoval(this.#outbox);
@@ -459,8 +466,8 @@ class Raft implements RaftCore {
   }
 
   /**
-   * The hint names the last entry that may match the leader's log, so that the leader need not step back one
-   * entry at a time.
+   * Rejects an append, with a hint that names the last entry that may match the leader's log. So the leader
+   * need not go back one entry at a time.
    */
   #reject(request: AppendRequest): void {
     const hintIndex = this.#log.lastWithTermUpTo(request.prevIndex, request.prevTerm);
@@ -518,7 +525,10 @@ class Raft implements RaftCore {
     else this.#outbox.now(reply);
   }
 
-  /** Tells the sender of an old term the current one, so that it steps down or stops asking. */
+  /**
+   * Answers a request from an older term with the current term, so that its sender steps down or stops
+   * campaigning.
+   */
   #answerOld(message: RaftMessage): void {
     if (message.kind === "append") this.#reject(message);
     else if (message.kind === "heartbeat") this.#answerHeartbeat(message, 0);

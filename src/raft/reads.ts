@@ -3,7 +3,10 @@ import { assert } from "../lib/assert.ts";
 import { NOTHING } from "./outbox.ts";
 import type { ReadGrant } from "./types.ts";
 
-/** A closed round. `openedAt` is when its first read arrived. `hasReads`: a read waits for it. */
+/**
+ * A read round that waits for confirmation by a majority. `openedAt` is when it was opened. `hasReads` is
+ * false if the round only renews a lease.
+ */
 interface WaitingRound extends ReadGrant {
   readonly openedAt: number;
   readonly hasReads: boolean;
@@ -13,11 +16,11 @@ interface WaitingRound extends ReadGrant {
  * ReadIndex (thesis §6.4): a leader may answer a read from its own state once it knows that it still led
  * after the read arrived, and it has applied everything committed by then.
  *
- * Reads are grouped in rounds. All reads between two Outputs share one. The Output closes it, records the
- * commit index, and sends heartbeats with the round's number. The round is granted when a majority has
- * answered a heartbeat with that number or a later one: such a heartbeat left after the reads arrived. A new
- * leader doesn't know yet what its predecessors committed. So no round is granted before an entry of its own
- * term is committed, nor with an index below that entry.
+ * Reads are grouped in rounds. All reads between two Outputs share one round. When the leader builds an
+ * Output, it closes the round, records the commit index, and sends heartbeats with the round's number. The
+ * round is granted when a majority has answered a heartbeat with that number or a later one: such a heartbeat
+ * left after the reads arrived. A new leader doesn't know yet what its predecessors committed. So no round is
+ * granted before an entry of its own term is committed, nor with an index below that entry.
  */
 export class ReadRounds {
   #newest = 0;
@@ -29,7 +32,10 @@ export class ReadRounds {
   #lostUpTo = 0;
   #hasNewLoss = false;
 
-  /** The round of a read that arrives at `now`. */
+  /**
+   * Adds a read that arrives at `now` to the open round, opening one if necessary. Returns the round's
+   * number.
+   */
   join(now = 0): number {
     this.renew(now);
     this.#hasReads = true;
@@ -57,7 +63,9 @@ export class ReadRounds {
     return this.#open;
   }
 
-  /** Closes the open round, if there is one. Its reads need a state that includes `index`. */
+  /**
+   * Closes the open round, and returns whether there was one. Its reads must wait until `index` is applied.
+   */
   close(index: LogIndex): boolean {
     if (!this.#open) return false;
     this.#open = false;
@@ -65,7 +73,10 @@ export class ReadRounds {
     return true;
   }
 
-  /** The newest closed round that is not granted yet, for heartbeats; 0 for none. */
+  /**
+   * The number of the newest closed round that is not granted yet, or 0 if there is none. Heartbeats carry
+   * it.
+   */
   get newestWaiting(): number {
     return this.#waiting.length === 0 ? 0 : this.#waiting[this.#waiting.length - 1]!.round;
   }
@@ -114,7 +125,10 @@ export class ReadRounds {
     return granted;
   }
 
-  /** Rounds up to here that were not granted never will be. */
+  /**
+   * Returns the newest round that was abandoned when leadership was lost. Rounds up to it that are not
+   * granted yet never will be.
+   */
   takeLostUpTo(): number {
     this.#hasNewLoss = false;
     return this.#lostUpTo;

@@ -32,7 +32,7 @@ export function putSibling(record: SiblingsRecord, context: VersionVector, writt
   };
 }
 
-/** The record after a deletion of what `context` includes. A value that is written meanwhile stays. */
+/** Returns the record without the values that `context` covers. Concurrently written values stay. */
 export function deleteSiblings(
   record: SiblingsRecord,
   context: VersionVector,
