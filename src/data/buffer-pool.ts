@@ -1,4 +1,4 @@
-/** Room for a page, and for the offsets of its items. Both hold leftovers of earlier uses. */
+/** Memory for a page and for the offsets of its items. Both arrays may hold leftovers of earlier uses. */
 export interface PageBuffer {
   readonly bytes: Uint8Array;
   readonly offsets: number[];
@@ -9,10 +9,10 @@ export interface BufferSource {
   take(size: number): PageBuffer;
 }
 
-/** Holds a full page and one more item. */
+/** The size of a reusable buffer, which holds a full page and one more item. */
 export const BUFFER_BYTES = 3072;
 const BUFFERS_MAX = 192;
-/** Room for a small page to grow. */
+/** Extra bytes in a buffer that is allocated for one page, so that the page can grow. */
 export const SPARE_BYTES = 128;
 
 /**
@@ -34,7 +34,10 @@ export class BufferPool implements BufferSource {
     this.#used = 0;
   }
 
-  /** Leaves the buffers that were taken, and all until the next `reset`, to their users. */
+  /**
+   * Hands the taken buffers over to their users for good, so that they stay valid after `reset`. Until the
+   * next `reset`, `take` allocates new buffers, which are not reused either.
+   */
   release(): void {
     this.#buffers = this.#buffers.slice(this.#used);
     this.#used = BUFFERS_MAX;

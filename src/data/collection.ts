@@ -29,20 +29,20 @@ import { Tree } from "./tree/tree.ts";
 import type { Work } from "./work-meter.ts";
 
 /**
- * A collection's metadata is the value of its key: a header and the root page. With a root up to this size,
- * the log gets the whole metadata, which costs less than a list of edits.
+ * A collection's metadata is the value of its key: a header and the root page. If the root has at most this
+ * many bytes, a change logs the whole metadata, which costs less than a list of edits.
  */
 const WHOLE_BYTES_MAX = 160;
 /**
- * With more edits of the root than this, the log also gets the whole metadata, because each edit repeats the
+ * If the root has more edits than this, the whole metadata is logged, because each logged edit repeats the
  * key.
  */
 const ROOT_EDITS_MAX = 4;
 
 /**
  * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach
- * the transaction only with `save`. A command that changes a key must use only one object for it, because
- * objects share their pages.
+ * the transaction only with `save`. A command that changes a key must open only one `Collection` for that
+ * key, because all instances for a key share their pages.
  */
 export class Collection {
   readonly type: CollectionType;
@@ -64,7 +64,7 @@ export class Collection {
     this.tree = new Tree(this.#pages, decoded.root);
   }
 
-  /** `undefined`: the key does not exist. Throws `DataError` (WRONG_TYPE) if it has another type. */
+  /** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. */
   static open(transaction: Transaction, key: Uint8Array, type: CollectionType): Collection | undefined {
     const decoded = transaction.findKept(key) ?? decode(transaction, key);
     if (decoded === undefined) return undefined;
@@ -73,7 +73,7 @@ export class Collection {
     return new Collection(transaction, key, decoded);
   }
 
-  /** An empty collection. `save` replaces whatever the key holds. */
+  /** Creates an empty collection. Its `save` replaces whatever the key holds. */
   static create(transaction: Transaction, key: Uint8Array, type: CollectionType, deadline = 0): Collection {
     const root = Page.create(transaction.buffers, ROOT, 0, NO_BYTES);
     return new Collection(transaction, key, new DecodedCollection(emptyHeader(type), root, deadline, 0));
@@ -94,9 +94,9 @@ export class Collection {
   }
 
   /**
-   * Writes the changes, and reports `event`. As in Redis, an empty collection other than a stream is deleted,
-   * with the event `del`; a new one then reports nothing else. Call it at most once after the collection has
-   * become empty.
+   * Writes the changes to the transaction, and reports `event`. As in Redis, an empty collection other than a
+   * stream is deleted, with the further event `del`. If the empty collection is new, `event` is not reported.
+   * Call this method at most once after the collection has become empty.
    */
   save(event: string): void {
     // Mark the collection as edited until the save is complete. If the transaction refuses a part of the
@@ -107,7 +107,10 @@ export class Collection {
     else this.#saveMetadata(event);
   }
 
-  /** Like `save` for a stored collection that has become empty, although its tree still has items. */
+  /**
+   * Reports `event` and deletes the key with all its pages. Use it instead of `save` if the tree still has
+   * items but none of them counts, as in a hash whose fields have all expired.
+   */
   discard(event: string): void {
     this.notify(event);
     this.#transaction.delete(this.#key, "del");
@@ -122,7 +125,7 @@ export class Collection {
     const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
     if (!isNew) transaction.notify(this.#key, event);
-    // The pages of an emptied collection were deleted one by one.
+    // Pass `keepsPages` for a stored collection, because its pages were already deleted as it became empty.
     transaction.delete(this.#key, "del", !isNew);
   }
 
@@ -152,8 +155,8 @@ export class Collection {
         length,
         value,
       }));
-      // Write the header if it has changed. Write it too if the root has no edits, because every change must
-      // write the key to give it a new revision.
+      // Write the header if it has changed. If the root has no edits, write even an unchanged header, because
+      // every change must write the key to give it a new revision.
       if (edits.length === 0 || !isHeaderSame) {
         const value = encodeMetadata(header, NO_BYTES);
         splices.push({ offset: 0, length: headerBytes, value });
@@ -171,7 +174,7 @@ export class Collection {
   }
 }
 
-/** Throws `DataError` (WRONG_TYPE) for a string. */
+/** Decodes the collection at `key`. Throws `DataError` (WRONG_TYPE) if the key holds a string. */
 function decode(transaction: Transaction, key: Uint8Array): DecodedCollection | undefined {
   const entry = transaction.get(key);
   if (entry === undefined) return undefined;

@@ -1,14 +1,15 @@
 /**
- * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and it never
- * decreases. So the applied entries alone decide what has expired, and an expired key never returns
- * (`docs/internals/decisions/time-to-live.md`).
+ * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and these
+ * timestamps never decrease. So the applied entries alone decide what has expired, and an expired key never
+ * returns (`docs/internals/decisions/time-to-live.md`).
  *
- * Clients use wall-clock time. While log time is ahead of the wall clock it advances at half speed, and these
- * functions convert.
+ * Clients use wall-clock time. Log time can be ahead of the wall clock, for example after the clock was set
+ * back. It then advances at half speed until the wall clock catches up. These functions convert between the
+ * two.
  */
 import type { DeadlineCondition, Expiry } from "../../protocol/messages.ts";
 
-/** The deadline that a write at the log time `logMs` sets; 0: none. */
+/** Returns the deadline that a write at the log time `logMs` sets, or 0 for no deadline. */
 export function deadlineOf(
   expiry: Exclude<Expiry, "keep">,
   ms: number,
@@ -26,8 +27,8 @@ export function hasExpired(deadline: number, nowMs: number): boolean {
 }
 
 /**
- * Whether a deadline may change from `before` to `after`. 0 means none, which counts as later than any
- * deadline.
+ * Whether `condition` lets a deadline change from `before` to `after`. The value 0 means no deadline, which
+ * counts as later than any deadline.
  */
 export function deadlineAllows(condition: DeadlineCondition, before: number, after: number): boolean {
   const { ifNone, ifSome, ifLater, ifEarlier } = condition;

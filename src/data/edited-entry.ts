@@ -3,14 +3,14 @@ import type { BufferSource } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 
 /**
- * A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the
- * appended bytes.
+ * A copy of a key's value and attributes, to which edits are applied in place. So a series of appends takes
+ * time in proportion to the appended bytes, not to the whole value.
  */
 export class EditedEntry implements KeyEntry {
   expiresAt: number;
   revision: number;
   readonly isCollection: boolean;
-  /** Begins with the value, and has room for it to grow. */
+  /** The value, followed by spare room for it to grow. */
   #buffer: Uint8Array;
   #length: number;
   #view: Uint8Array | undefined;
@@ -61,7 +61,7 @@ export function lengthAfterSplice(before: number, offset: number, removed: numbe
   return offset + inserted + Math.max(0, before - offset - removed);
 }
 
-/** A value without a deadline, such as a page. */
+/** Returns a `KeyEntry` for a value without a deadline, such as a page. */
 export function plainEntry(value: Uint8Array, revision: number): KeyEntry {
   return { value, expiresAt: 0, revision, isCollection: false };
 }

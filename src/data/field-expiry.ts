@@ -1,7 +1,7 @@
 /**
- * What the metadata of a hash says about the deadlines of its fields. That is enough to decide, without
- * reading a page, whether the key still exists and when the leader must remove fields. `hash.ts` keeps the
- * deadlines themselves.
+ * What the metadata of a hash says about the deadlines of its fields. This summary is enough to decide,
+ * without reading a page, whether the key still exists and when the leader must remove fields. `hash.ts`
+ * keeps the deadlines themselves.
  *
  *     state = 01, u56 first deadline, u56 last deadline, u48 fields with a deadline, u8 whether other fields exist
  */
@@ -10,7 +10,7 @@ import { readUint, writeUint } from "../lib/big-endian.ts";
 import { type CollectionHeader, STATE_OFFSET } from "./collection-header.ts";
 import { HASHED } from "./hashed-keys.ts";
 
-/** Covers the stored fields, including those that have expired and wait for their removal. */
+/** A summary of the deadlines of all stored fields, including expired fields that are not removed yet. */
 export interface FieldExpiry {
   readonly first: number;
   readonly last: number;
@@ -32,7 +32,10 @@ const COUNT_BYTES = 6;
 const STATE_BYTES = 2 + 2 * DEADLINE_BYTES + COUNT_BYTES;
 const HASH = KEY_TYPES.indexOf("hash");
 
-/** The log time at which a key ceases to exist: its own deadline, or that of its last field. 0: never. */
+/**
+ * Returns the log time at which a key ceases to exist, or 0 for never. That is the key's own deadline, unless
+ * the key is a hash whose fields all expire earlier.
+ */
 export function endOf(entry: StoredWithDeadline): number {
   return entry.isCollection ? endOfKey(entry.expiresAt, fieldExpiryOf(entry)) : entry.expiresAt;
 }
@@ -42,7 +45,8 @@ export function endOfKey(deadline: number, fields: FieldExpiry | undefined): num
 }
 
 /**
- * The first deadline of a key or of one of its fields, under which the expiry index lists the key. 0: none.
+ * Returns the earliest deadline of a key or of one of its fields, or 0 if there is none. The expiry index
+ * lists the key under this deadline.
  */
 export function firstDeadlineOf(entry: StoredWithDeadline): number {
   return firstDeadlineOfKey(entry.expiresAt, fieldExpiryOf(entry));
@@ -57,7 +61,7 @@ export function mayExpireBetween(fields: FieldExpiry | undefined, fromMs: number
   return fields !== undefined && fromMs < toMs && fields.first <= toMs && fields.last > fromMs;
 }
 
-/** `undefined` unless the value is a hash in which a field has a deadline. */
+/** Returns `undefined` unless the value is a hash in which a field has a deadline. */
 export function fieldExpiryOf(stored: Stored): FieldExpiry | undefined {
   if (!stored.isCollection) return undefined;
   const { value } = stored;

@@ -12,25 +12,29 @@ import {
 import type { Cursor } from "./tree/cursor.ts";
 
 /**
- * Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that.
+ * The maximum number of fields in a compact map. Redis keeps the order of hashes and integer sets up to this
+ * size, and programs rely on that order.
  */
 export const COMPACT_FIELDS_MAX = 512;
 /**
- * Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it.
+ * The maximum size of a compact map. Converting the map with `sortByHash` rewrites all its items, and those
+ * writes must fit well within the size limit of the command that triggers the conversion.
  */
 const COMPACT_BYTES_MAX = 256 * 1024;
-/** Hashing all fields costs about as much as this many linear searches. */
+/** After this many linear searches, a compact map hashes all its fields, which costs about as much. */
 const LINEAR_SEARCHES_MAX = 4;
 
 /**
- * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup
- * is a linear search. A command with many lookups searches an array of hashes instead. A larger map is sorted
- * by `hashedKey`, and never becomes compact again.
+ * The fields of a hash, or the members of a set. A map has one of two forms:
+ *
+ * - A small map is compact. Its tree keeps the fields in the order in which they were placed, like a list,
+ *   and a lookup is a linear search. A command with many lookups searches an array of hashes instead.
+ * - A larger map is sorted by `hashedKey`, and never becomes compact again.
  */
 export class FieldMap {
   readonly collection: Collection;
   #searches = 0;
-  /** Of a compact map: the hash of the field at each rank, once it was needed. */
+  /** For a compact map, the hash of the field at each rank. Computed on first use. */
   #hashes: number[] | undefined;
 
   constructor(collection: Collection) {
@@ -91,7 +95,7 @@ export class FieldMap {
     this.#hashes?.splice(rank, 1);
   }
 
-  /** Pass the cursor to `fieldOf`. */
+  /** Returns a cursor over the ranks in [from, to). Use `fieldOf` to read the field at the cursor. */
   range(from = 0, to = this.size): Cursor {
     return this.collection.tree.range(from, to);
   }
@@ -104,7 +108,10 @@ export class FieldMap {
     return this.collection.tree.keyAt(rank, this.isCompact ? 0 : HASH_BYTES);
   }
 
-  /** A compact map of short strings is scanned in one step, and in its order. */
+  /**
+   * Selects the fields for one HSCAN or SSCAN command. A compact map of short strings is returned whole, in
+   * its stored order.
+   */
   scan(cursor: number, count: number): ScanRange {
     const { size } = this;
     if (!this.isCompact) return scanHashed(this.collection.tree, size, cursor, count);
@@ -141,7 +148,7 @@ export class FieldMap {
     return -1;
   }
 
-  /** Converts a compact map. */
+  /** Converts a compact map into one that is sorted by `hashedKey`. */
   sortByHash(): void {
     const { tree } = this.collection;
     const items: (readonly [Uint8Array, Uint8Array])[] = [];

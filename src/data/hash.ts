@@ -1,13 +1,13 @@
 /**
- * A hash: a `FieldMap`, whose fields may have deadlines (`docs/internals/decisions/field-expiry.md`). With
- * its first deadline, a hash is sorted by `hashedKey`, and its tree has three sections:
+ * A hash: a `FieldMap`, whose fields may have deadlines (`docs/internals/decisions/field-expiry.md`). Once a
+ * field gets a deadline, the hash is sorted by `hashedKey`, and its tree has three sections:
  *
  *     hashed key               -> value      every field
  *     80, hashed key           -> deadline   the fields with a deadline, in the same order
  *     81, deadline, hashed key -> nothing    the same fields, by deadline
  *
- * An expired field stays in the tree until the leader removes it. All methods treat it as missing. The
- * expired fields are at the start of the third section, so one search counts them.
+ * An expired field stays in the tree until the leader removes it. Lookups by name treat an expired field as
+ * missing. The expired fields are at the start of the third section, so one search counts them.
  */
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
@@ -27,10 +27,11 @@ export const FIELDS_EXPIRED = "hexpired";
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
 /**
- * A hash with deadlines is never compact, but programs expect one call of HSCAN to return a small hash whole.
+ * Programs expect one HSCAN to return a small hash whole. A hash with deadlines is never compact, so `scan`
+ * counts it as small up to this size.
  */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
-/** A removal counts as one more field for each this many bytes of the field's name. */
+/** Removing a field costs one unit of the `RemovalBudget`, plus one for each this many bytes of its name. */
 const NAME_BYTES_PER_REMOVAL = 1024;
 const RANK_BYTES = 8;
 
@@ -39,7 +40,7 @@ export interface RemovalBudget {
   fields: number;
 }
 
-/** What one log entry may remove. Each field changes up to three pages. */
+/** Returns the budget for one log entry. It is small because removing a field changes up to three pages. */
 export function removalBudget(): RemovalBudget {
   return { fields: 128 };
 }
@@ -70,7 +71,7 @@ export class Hash {
   readonly #expiredMs: number;
   /** The number of stored fields with a deadline. */
   #expiring: number;
-  /** The number of stored fields that have expired, once it was needed. */
+  /** The number of stored fields that have expired. Computed on first use. */
   #expired: number | undefined;
   #areDeadlinesChanged = false;
   #hasRemovedExpired = false;
@@ -88,7 +89,7 @@ export class Hash {
     return this.#stored - this.#countExpired();
   }
 
-  /** Whether a field that has not expired has a deadline. */
+  /** Whether any live field has a deadline. */
   get hasDeadlines(): boolean {
     return this.#expiring > this.#countExpired();
   }
@@ -101,7 +102,7 @@ export class Hash {
     return this.#isExpired(field) ? undefined : this.#map.get(field);
   }
 
-  /** Returns a log time, 0 if the field has no deadline, or `undefined` if it is missing. */
+  /** Returns the field's deadline in log time, 0 if it has none, or `undefined` if the field is missing. */
   deadlineOf(field: Uint8Array): number | undefined {
     const deadline = this.#storedDeadline(field);
     // A deadline proves that the field is stored, which saves reading the page with its value.
@@ -116,8 +117,8 @@ export class Hash {
   }
 
   /**
-   * The field must exist, and the cluster must have the feature `fieldExpiry`. `deadline` must not have
-   * passed; 0: none.
+   * Sets the deadline of an existing field. `deadline` must be in the future, or 0 to remove the deadline.
+   * The cluster must have the feature `fieldExpiry`.
    */
   setDeadline(field: Uint8Array, deadline: number): void {
     if (deadline === 0) {
@@ -144,8 +145,8 @@ export class Hash {
   }
 
   /**
-   * Removes expired fields, the oldest first, until the budget is spent. Returns whether any are left. Some
-   * field must still be alive.
+   * Removes expired fields, the oldest first, until the budget is spent. Returns whether expired fields
+   * remain. The hash must still have at least one live field.
    */
   removeExpired(budget: RemovalBudget): boolean {
     const { tree } = this.collection;
@@ -183,7 +184,10 @@ export class Hash {
     collection.save(event);
   }
 
-  /** The stored fields by rank, including expired ones: see `liveFilter`. Pass the cursor to `fieldOf`. */
+  /**
+   * Returns a cursor over the stored fields with ranks in [from, to). It includes expired fields, which
+   * `liveFilter` detects. Use `fieldOf` to read the field at the cursor.
+   */
   range(from = 0, to = this.#stored): Cursor {
     return this.#map.range(from, to);
   }
@@ -197,7 +201,8 @@ export class Hash {
   }
 
   /**
-   * The result must be called for each item of `range(from)` in turn, and tells whether it has not expired.
+   * Returns a function that tells whether a field is live (not expired). Call that function once for each
+   * item of `range(from)`, in order.
    */
   liveFilter(from = 0): (item: Cursor) => boolean {
     if (this.#countExpired() === 0) return isAlwaysLive;
@@ -205,7 +210,7 @@ export class Hash {
     return (item) => !hasExpired(deadlineAt(item), this.#expiredMs);
   }
 
-  /** The fields that have not expired. A deadline is a log time; 0: none. */
+  /** Yields each live field with its value and its deadline, which is a log time or 0 for none. */
   *entries(): Generator<readonly [field: Uint8Array, value: Uint8Array, deadline: number], void> {
     const deadlineAt = this.#deadlinesFrom(0);
     for (const item = this.range(); item.next(); ) {
@@ -215,8 +220,9 @@ export class Hash {
   }
 
   /**
-   * Returns a function from a number below `size` to the rank of that live field in `range`. Yields once for
-   * each expired field.
+   * Returns a function that maps n to the rank of the n-th live field among all stored fields. For example,
+   * if only rank 1 has expired, 0 maps to 0 and 1 maps to 2. Yields once for each expired field, so that the
+   * command can pause.
    */
   *liveRanks(): Generator<void, (index: number) => number> {
     const { tree, work } = this.collection;
@@ -234,7 +240,7 @@ export class Hash {
       let skipped = 0;
       for (let high = count; skipped < high; ) {
         const middle = (skipped + high) >>> 1;
-        // The left side is the number of live fields before this expired one.
+        // `expired[middle] - middle` is the number of live fields before this expired field.
         if (expired[middle]! - middle <= index) skipped = middle + 1;
         else high = middle;
       }
@@ -259,12 +265,12 @@ export class Hash {
     return { ranges, cursor: step.cursor };
   }
 
-  /** The number of fields in the tree, which is also the rank at which the second section begins. */
+  /** The number of stored fields, including expired ones. The `BY_FIELD` section begins at this rank. */
   get #stored(): number {
     return this.collection.tree.size - 2 * this.#expiring;
   }
 
-  /** The rank at which the third section begins. */
+  /** The rank at which the tree's `BY_DEADLINE` section begins. */
   get #byDeadline(): number {
     return this.collection.tree.size - this.#expiring;
   }
@@ -279,14 +285,14 @@ export class Hash {
     return this.#expired !== 0 && hasExpired(this.#storedDeadline(field), this.#expiredMs);
   }
 
-  /** Returns 0 if the second section lacks the field. The deadline may have passed. */
+  /** Returns the field's deadline, even if it has passed, or 0 if the field has none. */
   #storedDeadline(field: Uint8Array): number {
     if (this.#expiring === 0) return 0;
     const found = this.collection.tree.get(concatBytes([BY_FIELD, hashedKey(field)]));
     return found === undefined ? 0 : readUint(found, 0, DEADLINE_BYTES);
   }
 
-  /** Returns whether the deadline had passed. */
+  /** Removes the field's deadline, if it has one. Returns whether that deadline had passed. */
   #clearDeadline(field: Uint8Array): boolean {
     const deadline = this.#storedDeadline(field);
     if (deadline === 0) return false;
@@ -303,8 +309,8 @@ export class Hash {
   }
 
   /**
-   * Walks the second section along with the first. The result must be called for each item of `range(from)`
-   * in turn.
+   * Returns a function that gives the deadline of a field, or 0 for none. Call that function once for each
+   * item of `range(from)`, in order: it advances through the `BY_FIELD` section, which has the same order.
    */
   #deadlinesFrom(from: number): (item: Cursor) => number {
     if (this.#expiring === 0 || from === this.#stored) return () => 0;

@@ -1,18 +1,18 @@
 /**
- * Tree keys that sort by the hash of a field or member. The hash is then a cursor for HSCAN, SSCAN and ZSCAN
- * that survives any change of the collection, and is valid on every node. The first byte of such a key is
- * below 0x80, so other keys can follow in the same tree.
+ * Tree keys that sort by the hash of a field or member. In this order, a hash can serve as the cursor of
+ * HSCAN, SSCAN and ZSCAN: it survives any change of the collection, and is valid on every node. The first
+ * byte of a hashed key is below 0x80, so the same tree can hold other keys after the hashed ones.
  */
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { xxh32Of } from "../lib/hash.ts";
 import type { Tree } from "./tree/tree.ts";
 
-/** The state of a hash or set with such keys begins with this byte. */
+/** The first byte of `Collection.state` in a hash or set that is sorted by `hashedKey`. */
 export const HASHED: Uint8Array = Uint8Array.of(1);
 export const HASH_BYTES = 4;
 const HASH_END = 2 ** 31;
 
-/** Redis scans a small collection in one step, unless one of its strings is longer than this. */
+/** Redis returns a small collection in one scan reply, unless one of its strings is longer than this. */
 export const WHOLE_SCAN_STRING_BYTES_MAX = 64;
 
 export function hashOf(member: Uint8Array): number {
@@ -26,14 +26,17 @@ export function hashedKey(member: Uint8Array): Uint8Array {
   return key;
 }
 
-/** The ranks that one step of a scan covers, and the next cursor; 0 ends the scan. */
+/** The ranks that one scan command returns, and the next cursor. A cursor of 0 ends the scan. */
 export interface ScanRange {
-  /** Each from `from` up to `to`, which is excluded. */
+  /** Each range includes `from` and excludes `to`. */
   readonly ranges: readonly { readonly from: number; readonly to: number }[];
   readonly cursor: number;
 }
 
-/** Covers `count` of the first `size` items, or more if equal hashes follow. */
+/**
+ * Selects the next `count` items from `cursor` on, among the first `size` items of the tree. Further items
+ * with the same hash as the last one are included, because a cursor cannot point between them.
+ */
 export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanRange {
   const from = rankOfHash(tree, cursor);
   if (from + count >= size) return { ranges: [{ from, to: size }], cursor: 0 };
@@ -43,8 +46,8 @@ export function scanHashed(tree: Tree, size: number, cursor: number, count: numb
 }
 
 /**
- * Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes`: the hash of each
- * rank.
+ * Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes` holds the hash of
+ * the item at each rank.
  */
 export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanRange {
   const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);

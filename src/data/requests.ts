@@ -2,7 +2,8 @@
  * Executes the data requests of the binary protocol on a transaction, in the transaction's keyspace.
  *
  * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through
- * `executeWrite`. So the result of those requests on a string must not change.
+ * `executeWrite`. So the effect of a write request on a string must never change, or a replay would give
+ * different data.
  */
 
 import { isLockKey } from "../../protocol/lock-keys.ts";
@@ -56,7 +57,7 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
   }
 }
 
-/** Whether a write could add data, other than that of a lock. */
+/** Whether a write could add data. Writes of lock keys do not count. */
 export function mayAddData(request: DataWrite): boolean {
   if (request.kind === "batch") return true;
   if (request.kind === "transaction")
@@ -67,8 +68,8 @@ export function mayAddData(request: DataWrite): boolean {
 }
 
 /**
- * The response is borrowed until the transaction is used again. `ageMs`: how stale the transaction's data may
- * be.
+ * The response is borrowed until the transaction is used again. `ageMs` says how stale the transaction's data
+ * may be.
  */
 export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
   switch (request.kind) {

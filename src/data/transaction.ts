@@ -1,5 +1,5 @@
 /**
- * The interface through which every command reads and writes keys: alone, in MULTI, in a script, or as a
+ * The interface through which every command reads and writes keys: on its own, in MULTI, in a script, or as a
  * request of the binary protocol. The leader implements it over its pending writes (`src/replica/write`), any
  * replica over its applied state (`src/replica/read`), and the coordinator over what it has fetched from
  * several groups (`src/coordinator`).
@@ -27,37 +27,39 @@ import type { Work } from "./work-meter.ts";
  */
 export interface Transaction extends PageStore {
   readonly scope: ShardScope;
-  /** `undefined`: the default keyspace. */
+  /** The keyspace of all keys in the transaction, or `undefined` for the default keyspace. */
   readonly keyspace: KeyspaceId | undefined;
-  /** The log time, in milliseconds since the epoch. Deadlines are in log time. */
+  /** The log time, in milliseconds since the Unix epoch. Deadlines are in log time. */
   readonly nowMs: number;
-  /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
+  /**
+   * The wall-clock time at `nowMs`. Clients use wall-clock time, and `deadlines.ts` converts it to log time.
+   */
   readonly wallMs: number;
   /**
-   * Fields with a deadline up to this log time have expired. In a read, this may be earlier than `nowMs`: a
-   * field expires only once the time of an applied entry has reached its deadline.
+   * Hash fields with a deadline up to this log time have expired. In a read, it may be earlier than `nowMs`,
+   * because a field expires only once the time of an applied entry has reached its deadline.
    */
   readonly expiredMs: number;
 
   /**
-   * `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call
-   * of any method.
+   * Returns `undefined` if the key is missing or has expired. The result and its value are borrowed until the
+   * next call of any method.
    */
   get(key: Uint8Array): KeyEntry | undefined;
   /** Records that a client uses the value of a key, so that the key is evicted later than others. */
   touch(key: Uint8Array): void;
   /**
-   * Reads one page of a shard's keys in byte order. The page may be shorter than the limit. The caller owns
-   * it.
+   * Reads the next keys of a shard in byte order. The result may have fewer keys than the limit, and belongs
+   * to the caller.
    */
   scan(shard: ShardId, range: KeyRange): ScanPage;
 
   /**
-   * Sets a key to a string, and deletes the pages of a collection that it held. `deadline` must be after
+   * Sets a key to a string. If the key held a collection, its pages are deleted. `deadline` must be after
    * `nowMs`, or 0 for none.
    */
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void;
-  /** Like `put`, for the metadata of a collection. The pages that `metadata` names remain. */
+  /** Like `put`, for the metadata of a collection. The pages that `metadata` refers to are not deleted. */
   putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void;
   /**
    * Replaces up to `length` bytes at `offset` with `bytes`, and keeps the deadline. A missing key counts as
@@ -66,7 +68,10 @@ export interface Transaction extends PageStore {
   splice(key: Uint8Array, offset: number, length: number, bytes: Uint8Array, event: string): void;
   /** Changes the deadline of a key, if it exists. `deadline` must be after `nowMs`, or 0 for none. */
   setDeadline(key: Uint8Array, deadline: number, event: string): void;
-  /** `keepsPages`: the caller has deleted the pages of the key's collection, or gives them to another key. */
+  /**
+   * Deletes a key, and the pages of its collection unless `keepsPages` is set. Set it if the caller has
+   * already deleted the pages, or hands them to another key.
+   */
   delete(key: Uint8Array, event: string, keepsPages?: boolean): void;
   /** Deletes all keys of a shard. */
   clear(shard: ShardId): void;
@@ -80,28 +85,31 @@ export interface Transaction extends PageStore {
   expectRoom(): void;
 
   /**
-   * The import mark of a shard (`src/replica/state/import-mark.ts`), borrowed like an entry. Only in a
-   * read-write transaction.
+   * Returns the import mark of a shard (`src/replica/state/import-mark.ts`), borrowed like the result of
+   * `get`. Available only in a read-write transaction.
    */
   importMark(shard: ShardId): Uint8Array | undefined;
-  /** `undefined` deletes the mark, as does `clear` in the default keyspace. */
+  /** A `value` of `undefined` deletes the mark. So does `clear` in the default keyspace. */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
   /**
-   * For imports. While this is on, `nowMs` is earlier than any deadline that a client can set, so no key
-   * counts as expired. `wallMs` does not change.
+   * Lets an import suspend expiry. While `isOn` is set, `nowMs` is earlier than any deadline that a client
+   * can set, so no key counts as expired. `wallMs` does not change.
    */
   ignoreDeadlines(isOn: boolean): void;
 
   /**
-   * The decoded collection that the leader has cached since an earlier command, unless it has expired. A
-   * read-only transaction has no such cache.
+   * Returns the decoded collection if the leader has cached it in an earlier command and it has not expired.
+   * A read-only transaction has no cache.
    */
   findKept(key: Uint8Array): DecodedCollection | undefined;
-  /** Offers the current state of a collection to `findKept`. */
+  /**
+   * Offers a decoded collection to the leader's cache, so that `findKept` can return it to later commands.
+   */
   keep(key: Uint8Array, decoded: DecodedCollection): void;
   /**
-   * Like `putCollection`, for a collection that the command has opened. The transaction need not read what it
-   * replaces. `indexedDeadline`: the `firstDeadlineOf` the key so far.
+   * Like `putCollection`, for a collection that the command has opened, so the transaction need not read the
+   * old value. `indexedDeadline` is the deadline under which the expiry index has listed the key so far (see
+   * `firstDeadlineOf`).
    */
   replaceMetadata(
     key: Uint8Array,
@@ -111,66 +119,76 @@ export interface Transaction extends PageStore {
     event: string,
   ): void;
   /**
-   * Like `splice`, for a collection that the command has opened. `editedBytes`: what this adds to the length
-   * of the edited values.
+   * Like `splice`, for a collection that the command has opened. `editedBytes` is the size of the metadata if
+   * the transaction edits it for the first time, and 0 otherwise. It counts toward the limit on the total
+   * size of edited values.
    */
   editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
   /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
   /**
-   * Stands in for the revision of a missing key. It is at least the revision of the key's deletion, or of its
-   * expired value. Only in a read-only transaction.
+   * Returns a substitute for the revision of a missing key. The result is at least the revision of the key's
+   * deletion, or of its expired value. Available only in a read-only transaction.
    */
   versionOfMissing(key: Uint8Array): number;
   /**
-   * Whether the key was neither written nor has expired since the token was issued, and holds no expired
-   * field.
+   * Returns `false` if the key was written or has expired since `watch` issued the token, or if the key holds
+   * an expired hash field.
    */
   isUnchanged(key: Uint8Array, token: string): boolean;
 
   /**
-   * Keeps the current state for a long read that continues in a later transaction. Only in a read-only
+   * Takes a snapshot for a long read that continues in a later transaction. Available only in a read-only
    * transaction.
    */
   snapshot(): ReadSnapshot;
 
   /**
-   * Starts the next command of a pipeline. The size limit and `rollBack` apply to the writes since the last
+   * Starts the next step of a pipeline. The size limit and `rollBack` apply to the writes since the last
    * savepoint.
    */
   savepoint(): void;
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
-  /** Must follow each command of a pipeline. Checks the size limit, which includes the reply because the log stores it with the writes.
-   * A negative number exempts bytes from the limit. */
+  /**
+   * Checks the size limit, and must be called after each step of a pipeline. The reply counts toward the
+   * limit, because the log stores it with the writes. A negative `replyBytes` exempts bytes from the limit.
+   */
   reserve(replyBytes: number): void;
-  /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
+  /** Whether the writes and replies so far fill a log record. If so, the pipeline must end. */
   readonly isFull: boolean;
-  /** Whether the writes so far have used up the room that a size limit leaves. */
+  /** Whether the writes so far have used up the space that was left under the keyspace's size limit. */
   readonly lacksRoom: boolean;
-  /** The log record that the writes so far will form. `undefined`: there are none. */
+  /** The log record that the writes so far will form, or `undefined` if nothing was written. */
   readonly record: WrittenRecord | undefined;
 }
 
 /**
- * The pages of collections, by the shard of their key, the collection's id and their number. `collection.ts`
- * is the only user, besides the functions that copy keys. A page must exist, except for `putPage`.
+ * Access to the pages of collections. A page is identified by the shard of its key, the collection's id and
+ * the page number. Only `collection.ts` and the functions that copy keys use this interface. Every method
+ * except `putPage` requires the page to exist.
  */
 export interface PageStore {
   /** The revision that the transaction's writes get; 0 in a read-only transaction. */
   readonly revision: number;
-  /** For decoded pages. In a read-only transaction they are valid until the command ends. */
+  /**
+   * Provides the memory for decoded pages. In a read-only transaction, a buffer is valid until the command
+   * ends.
+   */
   readonly buffers: BufferSource;
   /** Keeps decoded pages for later commands; `undefined` in a read-only transaction. */
   readonly keptPages: KeptPages | undefined;
-  /** Charged with each key and page that is read. A command charges other long work itself. */
+  /**
+   * The work meter. The transaction charges it for each key and page that it reads. A command must charge any
+   * other long work itself.
+   */
   readonly work: Work;
-  /** An id that the shards of this group have never used. */
+  /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**
-   * Reads a page, which is borrowed until the next call of any method. `revision`: the page was not written
-   * after this revision. If that revision is applied, the pending writes need not be searched.
+   * Reads a page, which is borrowed until the next call of any method. The caller guarantees that the page
+   * was not written after `revision`. If that revision is already applied, the read can skip the overlay.
    */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
@@ -184,10 +202,11 @@ export interface PageStore {
 }
 
 /**
- * The shards that the current step of a transaction may use: those of the group. A step that uses several
- * shards of a cluster's only group pins that group against automatic splits, because the step would be slower
- * after a split. Below feature level 4 there is no coordinator, and a split would make such a step fail. So
- * at those levels, a step in a cluster with several groups may use only one shard.
+ * The shards that the current step of a transaction may use: normally all shards of the group.
+ *
+ * If the cluster has only one group, a step that uses several shards pins the group against automatic splits,
+ * because the step would be slower after a split. Below feature level 4 there is no coordinator, so a split
+ * would make the step fail. At those levels, a step may use only one shard if the cluster has several groups.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
@@ -200,8 +219,8 @@ export interface ShardScope {
   /** Whether `copyPages` may copy from one shard to another. */
   readonly isOneGroup: boolean;
   /**
-   * Sets the shard of the next step. `undefined`: the sender can divide the step, so it may use all shards of
-   * any group without a pin.
+   * Sets the shard that the next step is expected to use. Pass `undefined` if the sender can divide the step
+   * among groups. The step may then use all shards of the group without pinning it.
    */
   confine(shard: ShardId | undefined): void;
   /** Returns `shard`. Throws `DataError` (CROSS_SHARD) if the step cannot use it. */
@@ -215,30 +234,31 @@ export interface ShardScope {
   readonly mayMeetObstacle: boolean;
   /** Whether the request may run again after its data was fetched from the disk. */
   readonly mayMiss: boolean;
-  /** Whether lookups have missed the page cache lately, on any shard of the node. */
+  /** Whether any lookup on this node has recently missed the operating system's page cache. */
   readonly isCold: boolean;
   /**
-   * How many lookups of the current step have needed data from the disk. Each has thrown `DataError`, and is
-   * an obstacle.
+   * The number of lookups in the current step that needed data from the disk. Each of these misses has thrown
+   * `DataError`, and is an obstacle.
    */
   readonly misses: number;
   /**
-   * Sets whether the following lookups miss instead of waiting for the disk. They wait at first, and always
-   * without `mayMiss`.
+   * Sets whether later lookups throw instead of waiting when their data is not in memory. By default they
+   * wait. If `mayMiss` is false, they always wait.
    */
   allowMisses(allows: boolean): void;
   /**
-   * The error of the first lock, key of another group or miss that a step has met since the last call. A
-   * script or a MULTI block may continue after that error, but the step must be rolled back. It runs again
-   * after the lock is released, after the fetch, or at the coordinator.
+   * Returns and clears the error of the first obstacle that the step has met: a lock, a key of another group,
+   * or data that is not in memory. A script or a MULTI block may continue after that error, but the step must
+   * be rolled back. The step runs again once the lock is released or the data is fetched, or it runs at the
+   * coordinator.
    */
   takeObstacle(): ErrorResponse | undefined;
 }
 
 export interface ReadSnapshot {
   /**
-   * Makes `get` and `getPage` read the snapshot until the transaction ends. `false`: the transaction is not
-   * of the same replica.
+   * Makes `get` and `getPage` read the snapshot until the transaction ends. Returns `false` if the
+   * transaction does not read the replica, keyspace and bank that the snapshot was taken from.
    */
   resume(transaction: Transaction): boolean;
   release(): void;
@@ -246,16 +266,16 @@ export interface ReadSnapshot {
 
 export interface KeyEntry {
   readonly value: Uint8Array;
-  /** The deadline in log time; 0: none. */
+  /** The deadline in log time, or 0 for none. */
   readonly expiresAt: number;
   /**
-   * The revision of the last write: 1 for a value from before feature level 3, and 0 while the shard is below
-   * that level.
+   * The revision of the key's last write. It is 0 while the shard is below feature level 3. From that level
+   * on, values that were written earlier have revision 1.
    */
   readonly revision: number;
   /** Whether the value is the metadata of a collection instead of a string. */
   readonly isCollection: boolean;
-  /** The coordinator has not fetched the string, so reading `value` ends the command. */
+  /** Set if the coordinator has not fetched the string's value. Reading `value` then aborts the command. */
   readonly lacksValue?: true;
 }
 
@@ -266,7 +286,7 @@ export interface ScanPage {
   readonly entries: readonly KeyValue[];
   /** Whether the scan continues after the last key. */
   readonly more: boolean;
-  /** Of an empty page with `more`: the scan has skipped all keys before this one. */
+  /** Where to continue if `entries` is empty and `more` is set. The scan has skipped all earlier keys. */
   readonly resumeAt?: Uint8Array | undefined;
 }
 

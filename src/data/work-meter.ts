@@ -1,27 +1,33 @@
 /**
- * The bound on the work of a command. A node has one event loop, so no other client is served until a command
- * ends or pauses.
+ * Limits the work of a command. A node has one event loop, so no other client is served until a command ends
+ * or pauses.
  *
  * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key
- * and page that it reads, the tree for each search, and the runner for each step of a command, so most
- * commands never see the meter. After a fraction of a millisecond of charged work, the meter reads the clock:
- * it sends the Raft heartbeats that are due, and aborts the transaction if it has used too much CPU time. The
- * charged amounts only decide how often that happens. `docs/internals/decisions/work-limits.md` has the
- * reasons.
+ * and page that it reads, the tree for each search, and the runner for each yield of a resumable command. So
+ * most commands never use the meter themselves.
+ *
+ * After a fraction of a millisecond of charged work, the meter reads the clock. It sends the Raft heartbeats
+ * that are due, and aborts the transaction if that has used too much CPU time. The charged amounts only
+ * decide how often the clock is read. `docs/internals/decisions/work-limits.md` has the reasons.
  */
 import { TransactionAborted } from "./errors.ts";
 
-/** What a command reports. `charge` and `hold` may throw `TransactionAborted`. */
+/**
+ * The interface through which a command reports its work. `charge` and `hold` may throw `TransactionAborted`.
+ */
 export interface Work {
-  /** Accounts for one step that processes `bytes` bytes. */
+  /** Accounts for one operation that processes `bytes` bytes. */
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
-  /** Accounts for a new item of a sorted tree. Unlike repeated work, that earns a command some more time. */
+  /** Accounts for a new item in a sorted tree. Each new item raises the command's CPU limit slightly. */
   addedItem(): void;
 }
 
-/** The part of a node's clock that the meter needs. Without `cpuMs`, as in the simulator, all time counts. */
+/**
+ * The part of a node's clock that the meter needs. If `cpuMs` is missing, as in the simulator, elapsed time
+ * counts as CPU time.
+ */
 export interface WorkClock {
   nowMs(): number;
   cpuMs?(): number;
@@ -30,9 +36,9 @@ export interface WorkClock {
 export interface WorkLimits {
   /** The CPU time that a command may use without a pause. */
   readonly commandCpuMs: number;
-  /** The same for a script, including the commands that it calls. */
+  /** The CPU time that a script may use, including the commands that it calls. */
   readonly scriptCpuMs: number;
-  /** The CPU time of a whole transaction, however much `allow` has added. */
+  /** The CPU time that a whole MULTI block may use, regardless of what `WorkMeter.allow` has exempted. */
   readonly transactionCpuMs: number;
   /** The memory that a command may hold. */
   readonly heldBytesMax: number;
@@ -41,14 +47,14 @@ export interface WorkLimits {
 /** For work that must not fail, such as the replay of committed entries. */
 export const UNMETERED: Work = { charge() {}, hold() {}, addedItem() {} };
 
-/** What a small object takes in a heap or an array, besides its content. */
+/** The memory overhead of a small object in a heap or an array, in addition to its content. */
 export const HELD_ITEM_BYTES = 64;
-/** The clock is read after this many charged bytes. Each step also counts as `OPERATION_BYTES`. */
+/** The clock is read after this many charged bytes. Each call of `charge` also adds `OPERATION_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
 const OPERATION_BYTES = 1024;
 /**
- * Each new item raises the limit of a command by this much, up to this share of it. So a bulk load that takes
- * about a second completes.
+ * Each new item raises a command's CPU limit by `ITEM_CPU_MS`, in total by at most the fraction
+ * `ITEMS_SHARE_MAX` of the limit. This lets a bulk load of about a second complete.
  */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
@@ -56,21 +62,25 @@ const ITEMS_SHARE_MAX = 2 / 3;
 export class CpuLimitExceeded extends TransactionAborted {
   constructor(subject: "command" | "script" | "transaction", limitMs: number) {
     super(
-      // The client's node divides a read of several keys, such as MGET, that is refused with TOO_LARGE.
+      // The code matters: if a read of several keys, such as MGET, fails with TOO_LARGE, the client's node
+      // divides it into smaller reads.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
       `the ${subject} ran for more than ${limitMs} ms of CPU time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
     );
   }
 }
 
-/** The state of one measurement. */
+/** The state of one call of `WorkMeter.measure`. */
 class Measurement {
   subject: "command" | "script" = "command";
-  /** Added to the limit. */
+  /** The CPU time that `allow` has exempted from the limit. */
   allowanceMs = 0;
   isTransaction = false;
   items = 0;
-  /** The clocks at the first check. Most commands end before it, and so never read a clock. */
+  /**
+   * The elapsed time and the CPU time at the first `check`. Most commands end earlier, and never read a
+   * clock.
+   */
   startMs: number | undefined;
   startCpuMs = 0;
   elapsedMs = 0;
@@ -79,11 +89,14 @@ class Measurement {
 
 export class WorkMeter implements Work {
   readonly keepAlive: () => void;
-  /** The sum of `elapsedMs` of all finished measurements. It tells of long work without reading a clock. */
+  /**
+   * The sum of `elapsedMs` of all finished measurements. Callers watch it grow to notice long work without
+   * reading a clock.
+   */
   measuredMs = 0;
   readonly #clock: WorkClock;
   readonly #limits: WorkLimits;
-  /** `undefined` outside of `measure`, where no limit applies. */
+  /** The measurement in progress. Outside of `measure` it is `undefined`, and no limit applies. */
   #current: Measurement | undefined;
   #bytes = 0;
   #keptAliveMs = Number.NEGATIVE_INFINITY;
@@ -96,8 +109,8 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * The time from the first check of the current measurement to its latest. A read uses it to decide when to
-   * pause.
+   * The time between the first and the latest `check` of the current measurement. A read uses this time to
+   * decide when to pause.
    */
   get elapsedMs(): number {
     return this.#current?.elapsedMs ?? 0;
@@ -107,7 +120,7 @@ export class WorkMeter implements Work {
     return this.#limits.commandCpuMs;
   }
 
-  /** The sum of `hold` in the current measurement. */
+  /** The memory that `hold` has accounted for in the current measurement. */
   get heldBytes(): number {
     return this.#current?.heldBytes ?? 0;
   }
@@ -146,8 +159,8 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * Exempts up to `cpuMs` from the limit. What the work so far has not needed lapses, so cheap commands save
-   * nothing for an expensive one.
+   * Exempts up to `cpuMs` from the limit, for one command of a MULTI block. An unused allowance lapses at the
+   * next `check`, so cheap commands cannot save up time for an expensive one.
    */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;
@@ -163,7 +176,7 @@ export class WorkMeter implements Work {
     if (this.#bytes >= BYTES_PER_CHECK) this.check();
   }
 
-  /** Makes the next `charge` read the clock, because something has taken time that no charge accounts for. */
+  /** Makes the next `charge` read the clock. Call it after slow work that was not charged. */
   checkSoon(): void {
     this.#bytes = BYTES_PER_CHECK;
   }
@@ -199,7 +212,8 @@ export class WorkMeter implements Work {
     }
     current.elapsedMs = nowMs - current.startMs;
     const limitMs = this.#limitMs(current);
-    // CPU time never exceeds elapsed time, and reading it takes a system call.
+    // Reading the CPU time takes a system call. Skip it while the elapsed time is within the limit, because
+    // CPU time never exceeds elapsed time.
     if (current.elapsedMs <= limitMs && !current.isTransaction) return;
     const usedMs = this.cpuMs() - current.startCpuMs;
     current.allowanceMs = Math.min(current.allowanceMs, usedMs);

@@ -10,15 +10,15 @@
 import { readU32, readU64, writeU32, writeU64 } from "./encoding.ts";
 
 export interface Attributes {
-  /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. */
+  /** The time at which the value expires, in milliseconds since the Unix epoch, or 0 for never. */
   expiresAt: number;
   /**
-   * The writer's version number of the value; 0: none. The engine never expires a value with a revision: its
-   * writer deletes it.
+   * The version number that the writer gave the value, or 0 for none. The engine never expires a value that
+   * has a revision: the writer must delete it.
    */
   revision: number;
   /**
-   * Whether the value is the metadata of a collection rather than a string. The engine does not interpret it.
+   * Whether the value is the metadata of a collection rather than a string. The engine only stores this flag.
    */
   isCollection: boolean;
 }
@@ -57,7 +57,7 @@ export function expiresByItself(kind: number): boolean {
   return (kind & ~COLLECTION_FLAG) === KIND_PUT_EXPIRING;
 }
 
-/** The time from which the engine hides a value; 0: never. */
+/** Returns the time from which the engine hides a value, or 0 for never. */
 export function goneAt({ expiresAt, revision }: Readonly<Attributes>): number {
   return revision === 0 ? expiresAt : 0;
 }
@@ -118,7 +118,7 @@ export function copyAttributes(from: Readonly<Attributes>, to: Attributes): void
   to.isCollection = from.isCollection;
 }
 
-/** Comparisons are faster here than `Math.clz32`. */
+/** The number of bytes needed to store `revision`. Comparisons are faster here than `Math.clz32`. */
 function revisionBytes(revision: number): number {
   if (revision < 0x1_0000) return revision === 0 ? 0 : revision < 0x100 ? 1 : 2;
   if (revision < 0x100_0000) return 3;

@@ -1,6 +1,6 @@
 /**
  * Encoding of numbers and bytes in all file formats, little-endian. The caller guarantees that offsets are in
- * range: on these paths, a bounds check or a checksum comes first.
+ * range: it checks bounds or verifies a checksum before it calls these functions.
  */
 
 import { broken } from "../lib/assert.ts";
@@ -30,8 +30,8 @@ export function writeU64(bytes: Uint8Array, at: number, value: number): void {
 }
 
 /**
- * One BigInt and its halves, the low half first, as on all machines that Bun supports. Arithmetic would
- * allocate a new BigInt at every step.
+ * A 64-bit integer and a view of its two 32-bit halves. The low half comes first on all machines that Bun
+ * supports. Converting through this buffer avoids BigInt arithmetic, which allocates for every operation.
  */
 const whole = new BigUint64Array(1);
 const halves = new Uint32Array(whole.buffer);

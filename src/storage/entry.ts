@@ -1,26 +1,26 @@
 /**
  * Entries and their order in the engine: by key, and versions of a key from the newest (highest sequence
- * number) to the oldest. So the first version that a reader may see is the one that counts.
+ * number) to the oldest. So a reader uses the first version that is visible to it.
  */
 
 import type { Attributes } from "./attributes.ts";
 import { hasExpired } from "./attributes.ts";
 
-/** Above all sequence numbers: a read at it sees everything. */
+/** Greater than every sequence number. A read at this number sees all writes. */
 export const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER;
 
 export const NO_BYTES = new Uint8Array(0);
 
 /**
- * One version of a key. Its bytes are places in arrays, so that moving a cursor allocates nothing. `keyBytes`
- * may be overwritten by the cursor's next move, `valueBytes` by the move after that.
+ * One version of a key. The key and the value are given as offsets into arrays, so that moving a cursor
+ * allocates nothing. The cursor's next move may overwrite `keyBytes`, and the move after that `valueBytes`.
  */
 export class Entry implements Attributes {
   keyBytes: Uint8Array = NO_BYTES;
   keyStart = 0;
   keyEnd = 0;
   sequence = 0;
-  /** The key was deleted: there is no value. */
+  /** Whether the entry marks the deletion of its key, and so has no value. */
   tombstone = false;
   expiresAt = 0;
   revision = 0;
@@ -31,15 +31,15 @@ export class Entry implements Attributes {
 }
 
 /**
- * Whether a read finds nothing, given the newest entry of the key that it may see: a tombstone, a value that
- * has expired at `now`, or an entry older than the range tombstone with the sequence number
- * `coveringSequence` (0: none).
+ * Whether a read finds nothing, given the newest entry of the key that is visible to it. This is so if the
+ * entry is a tombstone, has expired at `now`, or is older than a range tombstone over the key.
+ * `coveringSequence` is the sequence number of that range tombstone, or 0 if there is none.
  */
 export function isGone(entry: Entry, coveringSequence: number, now: number): boolean {
   return entry.tombstone || entry.sequence < coveringSequence || hasExpired(entry, now);
 }
 
-/** The entry of a cursor that is not at one. */
+/** A placeholder for the entry of a cursor that has no current entry. */
 export const NO_ENTRY = new Entry();
 
 /** Compares `a[aStart, aEnd)` with `b[bStart, bEnd)` by unsigned bytes. */

@@ -2,8 +2,8 @@
  * The current tables of the store by level, and reads from them. A change replaces the whole `Version`, so an
  * iterator keeps the tables that it started with.
  *
- * Tables are reference-counted: the engine holds every table that the manifest names, an iterator those that
- * it reads. The file of a dropped table is removed when its last holder releases it.
+ * Tables are reference-counted: the engine holds every table that the manifest names, and an iterator holds
+ * the tables that it reads. The file of a dropped table is removed when its last holder releases it.
  */
 
 import { FileError } from "../env/env.ts";
@@ -28,19 +28,22 @@ import { Table } from "./table/table.ts";
 import type { TableCache } from "./table/table-cache.ts";
 import { ValueCache } from "./value-cache.ts";
 
-/** A seek in one more table takes 1.5 µs, a get 0.2. */
+/** A seek counts as this many gets: searching one more table costs a seek 1.5 µs, and a get 0.2 µs. */
 const GETS_PER_SEEK = 8;
 
 export class Levels {
   readonly #cache: TableCache;
   readonly #values: ValueCache;
   readonly #reads = new Float64Array(LEVELS);
-  /** By table and range, so that a repeated estimate reads nothing. */
+  /** Caches the results of `estimate` by table and key range, so that a repeated estimate reads nothing. */
   readonly #estimates = new WeakMap<Table, Map<string, RangeEstimate>>();
   #version = new Version(NO_TABLES);
-  /** Of all entries in tables, also of earlier ones. */
+  /** The largest sequence number in any table so far, including tables that were removed. */
   #largestSequence = 0;
-  /** See `afterReadsOfLevel0`: the count of gets at which `#readsDone` is called. A seek lowers it. */
+  /**
+   * The number of reads in level 0 at which `#readsDone` is called; see `afterReadsOfLevel0`. Each seek
+   * lowers this number by `GETS_PER_SEEK`.
+   */
   #readsDueAt = Number.POSITIVE_INFINITY;
   #readsDone = (): void => {};
 
@@ -55,14 +58,14 @@ export class Levels {
     return this.#version.metas;
   }
 
-  /** By level: how many times a `get` looked into a table, bloom filter included. */
+  /** For each level, how often `get` has searched a table, even if only the bloom filter was checked. */
   get reads(): number[] {
     return [...this.#reads];
   }
 
   /**
-   * Calls `done` when gets have looked into tables of level 0 `count` times more. A seek of an iterator
-   * counts as several. Replaces what an earlier call has asked for.
+   * Calls `done` after `count` more gets have searched tables of level 0. An iterator's seek counts as
+   * several gets. A new call replaces the previous `count` and `done`.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;
@@ -98,7 +101,8 @@ export class Levels {
     for (const table of gone.values()) table!.drop();
     for (const { largestSequence } of added) {
       if (largestSequence <= this.#largestSequence) continue;
-      // It has changes that are newer than what was found before. The result of a compaction has none.
+      // The table has new writes, so cached values may be stale. The output of a compaction has no new
+      // writes, and leaves the cache intact.
       this.#largestSequence = largestSequence;
       this.#values.clear();
     }
@@ -106,10 +110,10 @@ export class Levels {
   }
 
   /**
-   * The value of `key` in the tables at `sequence` and the time `now`; `undefined` if there is none. Borrowed
-   * until the next block is read. The first table with an entry or a range tombstone for the key decides,
-   * because deeper tables are older for every key. `hash`: the key's `bloomHash`. `attributes` receives those
-   * of the value.
+   * Returns the value of `key` in the tables at `sequence` and the time `now`, or `undefined` if there is
+   * none. The value is borrowed until the next block is read. The first table with an entry or a range
+   * tombstone for the key decides, because deeper tables hold older versions. `hash` is the key's
+   * `bloomHash`. The value's attributes are copied into `attributes`.
    */
   get(
     key: Uint8Array,
@@ -161,8 +165,8 @@ export class Levels {
   };
 
   /**
-   * Appends to `steps` the places where `get` looks, and returns the entry that decides. Borrowed like that
-   * of `TableReader.get`.
+   * Searches like `get`, and appends each table that it searches to `steps`. Returns the entry that decides
+   * the result, which is borrowed as in `TableReader.get`.
    */
   trace(key: Uint8Array, now: number, steps: KeyTraceStep[]): Entry | undefined {
     const hash = bloomHash(key);
@@ -209,7 +213,9 @@ export class Levels {
     }
   }
 
-  /** The tables' part of `Engine.randomKey`. */
+  /**
+   * Enters the tables' keys in [gte, lt) into the `lottery` of `Engine.randomKey`, weighted by their bytes.
+   */
   offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
     for (const run of this.#version.runs) {
       for (const table of run.tables.slice(run.firstNotBelow(gte))) {
@@ -251,7 +257,7 @@ export class Levels {
     return estimated(() => this.bytesHiddenBy(table.rangeTombstones, largestSequence));
   }
 
-  /** The range tombstones of all tables. Valid until the cursors are released. */
+  /** The range tombstones of all tables. They stay valid until the result of `cursors` is released. */
   get rangeTombstones(): readonly TombstoneSource[] {
     return this.#version.rangeTombstones;
   }
@@ -264,7 +270,7 @@ export class Levels {
     );
     version.hold();
     return {
-      // The caller appends to its copy; these are the ones to close.
+      // Return a copy, because the caller appends its own cursors, which `release` must not close.
       cursors: cursors.slice(),
       release: () => {
         for (const cursor of cursors) cursor.close();
@@ -302,7 +308,7 @@ class Version {
   readonly metas: readonly (readonly TableMeta[])[];
   /** Newest first: each table of level 0 alone, then each deeper level. */
   readonly runs: readonly SortedRun[];
-  /** Range tombstones of the tables that have any; usually empty. */
+  /** The range tombstones of the tables. The array is usually empty. */
   readonly rangeTombstones: readonly TombstoneSource[];
   #holders = 1;
 
@@ -336,8 +342,8 @@ class Version {
 }
 
 /**
- * An estimate by what a table holds. A table that can't be read counts as empty: a read that needs it gets
- * the error.
+ * Runs an estimate that reads a table, and returns 0 if the table cannot be read. The error is left for a
+ * later read that needs the table.
  */
 function estimated(estimate: () => number): number {
   try {
@@ -365,7 +371,7 @@ function newestCovering(table: Table, key: Uint8Array, sequence: number): number
   return table.rangeTombstones.newestOver(key, 0, key.length, sequence);
 }
 
-/** A longer value is returned as a view of its block, in bytes. */
+/** `get` returns a value of more than this many bytes as a view of its block, and copies a shorter one. */
 const VIEW_BYTES_MIN = 8192;
 
 function newestFirst(a: Table, b: Table): number {

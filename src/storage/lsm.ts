@@ -13,12 +13,12 @@
  * deletion first, and stops. The old value stays on disk until a compaction merges the two entries.
  *
  * **Durability.** A table belongs to the store once the manifest edit that names it is synced. The same edit
- * says up to which log record everything is in tables. After a crash the store is what the last edit
- * describes plus the log records above that number. Unlogged writes since the last flush are lost, all of
- * them.
+ * stores the number of the last log record whose writes are in tables. After a crash the store is what the
+ * last edit describes plus the log records above that number. All unlogged writes since the last flush are
+ * lost.
  *
- * **Sealing.** A memtable is sealed only between batches, so that it matches its writers' own state: by
- * `sealIfFull` and `flush`, and after a group of logged writes.
+ * **Sealing.** A memtable is sealed only between batches, so that it matches its writers' own state. This
+ * happens in `sealIfFull` and `flush`, and after a group commit of the log.
  *
  * **Faults.** A full disk makes the store read-only until there is space. A store that can open no more files
  * closes cached tables; if that is not enough, it is read-only as well. A failed sync is final: nothing works
@@ -26,7 +26,7 @@
  *
  * **Where to look.** `memtable/`, `table/`, `log/` and `manifest/` have the parts above, `compaction/` the
  * background work, `levels.ts` reads from tables, `iterator/` scans, `range-tombstones/` range deletions,
- * `recovery.ts` the start and `tools/` the commands for damaged stores. `open.ts` is the public interface,
+ * `recovery.ts` the startup, and `tools/` the commands for damaged stores. `open.ts` is the public interface,
  * `engine.ts` the internal one.
  *
  * **Not here.** One process has the store open. There are no transactions beyond the atomic batch, no merge
@@ -94,9 +94,12 @@ import { ValueCache } from "./value-cache.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
 import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
-/** The fraction of the cache that is reserved for single values, even if the blocks could use it. */
+/** The fraction of the cache that is reserved for the value cache, even if the block cache could use it. */
 const VALUES_SHARE = 1 / 8;
-/** From this strain on, a store whose compaction has no disk space reports that it is read-only. */
+/**
+ * If a compaction lacks disk space and the strain (see `write-throttle.ts`) reaches this value, the store
+ * reports that it is read-only.
+ */
 const STUCK_STRAIN = 0.5;
 
 /** The parts of `Env` that the engine uses. */
@@ -105,8 +108,9 @@ export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
 };
 
 /**
- * Opens the store in `directory`, creating it if it does not exist. Rejects with `LOCKED` if it is open
- * already, with `CORRUPT` if its files are damaged (nothing is changed then), and with `FileError`.
+ * Opens the store in `directory`, and creates it if it does not exist. Rejects with `LOCKED` if the store is
+ * open already, and with `FileError` if a file operation fails. If the store's files are damaged, rejects
+ * with `CORRUPT` and changes nothing.
  */
 export async function openLsm(
   outside: LsmEnv,
@@ -166,7 +170,7 @@ export async function openLsm(
   return new LsmEngine(env, directory, all, { ...store, cache, tables, removals, memtables }, sealListener);
 }
 
-/** Parts that recovery used first and the engine uses from then on. */
+/** The parts that `openLsm` creates for recovery and then hands to the engine. */
 interface EngineParts {
   readonly cache: BlockCache;
   readonly tables: TableCache;
@@ -199,10 +203,13 @@ class LsmEngine implements DurableEngine {
   /** The sequence numbers that snapshots and open iterators read at. */
   readonly #pins = new Pins();
   readonly #emptySpans: EmptySpans;
-  /** The result of `getEntry`. Every `getSync` that finds a value sets the attributes. */
+  /**
+   * The object that `getEntry` returns each time. Every `getSync` that finds a value overwrites its
+   * attributes.
+   */
   readonly #found = { value: NO_BYTES as Uint8Array, expiresAt: 0, revision: 0, isCollection: false };
 
-  /** Checkpoints that are linking tables. */
+  /** The checkpoints in progress. `close` waits for them. */
   readonly #checkpoints = new Set<Promise<void>>();
   #closed: Promise<void> | undefined;
 
@@ -210,7 +217,7 @@ class LsmEngine implements DurableEngine {
   #memtable: Memtable;
   #sequence: number;
   #nextSeal = 1;
-  /** All reads are at this time or later; see `advanceTime`. */
+  /** The store's time, which decides what has expired. No read uses an earlier time; see `advanceTime`. */
   #time = 0;
   /** The time to which `#time` could advance once the memtable is flushed. */
   #timeAfterFlush = 0;
@@ -258,7 +265,8 @@ class LsmEngine implements DurableEngine {
       table: tableOptions(options, 0),
       flushed: (sealed) => this.#flushed(sealed),
     });
-    // The user of an embedded store chooses the size of its blocks.
+    // On a node, a large store gets larger blocks. An embedded store has no `env.disk` and reports a size of
+    // 0, so it keeps the block size that its user chose.
     const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
     this.#compactor = new Compactor(
       { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
@@ -404,7 +412,7 @@ class LsmEngine implements DurableEngine {
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const sum = emptyEstimate();
-    // A range tombstone over the start of the range is taken to cover all of it.
+    // As an approximation, assume that a range tombstone over `gte` covers the whole range.
     let coveringSequence = 0;
     for (const memtable of [
       this.#memtable,
@@ -517,7 +525,8 @@ class LsmEngine implements DurableEngine {
 
   get readOnlyReason(): string | undefined {
     const { shortage } = this.#compactor;
-    // Only a compaction could end the slowdown, so writers would wait in vain.
+    // Writers are throttled until a compaction catches up. If compactions lack disk space, writers would wait
+    // in vain, so refuse their writes instead.
     const isStuck = shortage !== undefined && this.strain >= STUCK_STRAIN;
     return this.#health.readOnlyReason ?? (isStuck ? `tables can't be compacted: ${shortage}` : undefined);
   }
@@ -627,7 +636,7 @@ class LsmEngine implements DurableEngine {
     return [...sequences].sort((a, b) => a - b);
   }
 
-  // --- Trouble.
+  // --- Faults and write stalls.
 
   /** Waits before the next attempt to write the manifest; nothing is flushed until it succeeds. */
   async #retryManifest(error: unknown): Promise<void> {
@@ -652,7 +661,7 @@ class LsmEngine implements DurableEngine {
   }
 }
 
-/** Adds a memtable's cursor to `cursors`. Returns `rangeTombstones` with those of the memtable added. */
+/** Adds a memtable's cursor to `cursors`. Returns `rangeTombstones` plus the memtable's range tombstones. */
 function addMemtable(
   memtable: Memtable,
   cursors: Cursor[],

@@ -2,8 +2,8 @@
  * The state of the store as a whole: working, read-only (the disk is full), failed (a disk fault is final) or
  * closed.
  *
- * Writes are refused while the disk is full or no more files can be opened, and work again when that has
- * passed. A failed sync is final: it is unknown what is on the disk, so every later call is refused.
+ * Writes are refused while the disk is full or no more files can be opened, and are accepted again when the
+ * shortage ends. A failed sync is final: it is unknown what is on the disk, so every later call is refused.
  */
 import type { Clock, FileSystem, Log, Timer } from "../env/env.ts";
 import { TEMPORARY_SUFFIX } from "./files/file-names.ts";
@@ -17,7 +17,7 @@ export interface HealthOptions {
   readonly retryMs: number;
   /** Called when the disk is full, to remove spare files. Must not throw. */
   readonly makeRoom: () => void;
-  /** Closes files that are open only to save time. Returns false if there are none. */
+  /** Closes cached files to free file descriptors. Returns `false` if there are none. */
   readonly closeFiles: () => boolean;
   /** Called once, after a disk fault that the store can't survive. */
   readonly onFatal: (error: Error) => void;
@@ -32,7 +32,7 @@ export class StoreHealth {
   #closing = false;
   #refusal: StorageError | undefined;
   #failure: StorageError | undefined;
-  /** Why the log can't be written now, and why tables can't. */
+  /** The reasons why the log and the tables cannot be written, or `undefined` while they can. */
   #logFull: string | undefined;
   #tablesFull: string | undefined;
   #probing: Promise<void> | undefined;
@@ -81,14 +81,14 @@ export class StoreHealth {
     if (reason !== undefined) throw new StorageError("READ_ONLY", reason);
   }
 
-  /** Refuses every call from now on, and wakes what waits. */
+  /** Refuses every call from now on, and wakes all waiters. */
   close(): void {
     this.#closing = true;
     this.#refusal ??= new StorageError("CLOSED", `the store in ${this.#directory} is closed`);
     this.wake();
   }
 
-  /** Settles when the last test write has ended, after `close`. */
+  /** Settles when the test writes for a full disk have stopped. Call it after `close`. */
   async settled(): Promise<void> {
     await this.#probing;
   }
@@ -110,14 +110,14 @@ export class StoreHealth {
   }
 
   /**
-   * Whether work that has failed with `error` may be repeated at once: it could open no more files, and some
-   * were closed now.
+   * If `error` says that the process is out of file descriptors, closes cached files. Returns whether any
+   * were closed, in which case the failed work can be retried at once.
    */
   hasFreedFiles(error: unknown): boolean {
     return isOutOfDescriptors(error) && this.#refusal === undefined && this.#options.closeFiles();
   }
 
-  /** There is no space for a table or the manifest: refuses writes until `tablesWritten`. */
+  /** Records that there is no space for a table or the manifest. Writes are refused until `tablesWritten`. */
   tablesFull(what: string, error: unknown): void {
     this.#tablesFull = this.#full(what, error, this.#tablesFull);
   }
@@ -126,14 +126,17 @@ export class StoreHealth {
     this.#tablesFull = this.#writable("tables", this.#tablesFull);
   }
 
-  /** There is no space for the log: refuses writes until there is some. Returns the error for the writer. */
+  /**
+   * Records that there is no space for the log. Writes are refused until a test write succeeds. Returns the
+   * error for the writer.
+   */
   logFull(error: unknown): StorageError {
     this.#logFull = this.#full("the log can't be written", error, this.#logFull);
     this.#probing ??= this.#probeSpace();
     return new StorageError("READ_ONLY", this.#logFull, { cause: error });
   }
 
-  /** Wakes everything that waits for a change. */
+  /** Wakes all waiters, so that they check the store's state again. */
   wake(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -178,7 +181,7 @@ export class StoreHealth {
     while (this.#logFull !== undefined && this.#refusal === undefined) {
       await this.retryDelay();
       try {
-        // An earlier removal may have failed.
+        // Remove the file of an earlier test write, in case its removal has failed.
         this.#fs.remove(path);
         const handle = this.#fs.open(path, "create");
         try {

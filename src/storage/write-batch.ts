@@ -9,12 +9,12 @@ import { invalid } from "./storage-error.ts";
 /** Length of the batch header: u64 record number, u32 count. The log fills in the record number. */
 export const BATCH_HEADER_BYTES = 12;
 /**
- * Length of an operation's header: u8 kind, u32 key length, u32 value length. A put has a kind of
- * `attributes.ts`; its attributes precede the value and count in the value length.
+ * Length of an operation's header: u8 kind, u32 key length, u32 value length. For a put, the kind is the kind
+ * byte of `attributes.ts`. The attributes precede the value and count in the value length.
  */
 export const OPERATION_HEADER_BYTES = 9;
 export const OPERATION_DELETE = KIND_DELETE;
-/** Deletes the keys from the operation's key up to, but not including, its value. */
+/** The kind of an operation that deletes a range. Its key is the start, and its value the exclusive end. */
 export const OPERATION_DELETE_RANGE = 3;
 
 /** Limits for keys, values and batches, in bytes. */
@@ -22,7 +22,8 @@ export interface BatchLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   /**
-   * Length of all operations of a batch. Each adds 9 bytes to its key and value, or 17 if the value expires.
+   * The maximum length of all operations of a batch. An operation takes 9 bytes in addition to its key and
+   * value, or 17 if the value expires.
    */
   readonly batchBytesMax: number;
 }
@@ -50,10 +51,10 @@ export class EncodedBatch implements WriteBatch {
   readonly #limits: BatchLimits;
   readonly #isPlain: boolean;
   #count = 0;
-  /** The bitwise OR of the kinds of all puts. */
+  /** The bitwise OR of the kind bytes (`attributes.ts`) of all puts. */
   #kinds = 0;
 
-  /** `isPlain`: `put` ignores the arguments that `PlainBatch` does not have. */
+  /** If `isPlain` is set, `put` ignores `revision` and `isCollection`, which `PlainBatch` does not have. */
   constructor(limits = NO_LIMITS, isPlain = false) {
     this.#limits = limits;
     this.#isPlain = isPlain;
@@ -97,7 +98,7 @@ export class EncodedBatch implements WriteBatch {
     this.#kinds = 0;
   }
 
-  /** False if a put has a revision or the collection flag: the WAL's format has neither. */
+  /** Whether the batch can be written to the WAL, whose format has no revisions and no collection flag. */
   get isLoggable(): boolean {
     return !isExtended(this.#kinds);
   }

@@ -3,22 +3,28 @@
  * Otherwise memory, level 0 or the other levels would grow without bound.
  *
  * The strain says how far the store is behind: 0 where slowing down begins, 1 where writers stop. At strain
- * s, writers may write for a share 1 - s of the time: after each group they wait accordingly. That needs no
- * measurement and no tuning. The write rate settles where compactions keep up, with many short waits instead
- * of a full stop now and then.
+ * s, writers may write for the fraction 1 - s of the time, and wait between group commits for the rest. For
+ * example, at strain 0.75 they wait 3 ms for each millisecond of writing. This rule needs no measurement and
+ * no tuning. The write rate settles where compactions keep up, with many short waits instead of a full stop
+ * now and then.
  */
 import type { Clock } from "../env/env.ts";
 import type { StallCause, WritePressure } from "./engine.ts";
 import type { StoreHealth } from "./store-health.ts";
 
 export interface ThrottleLimits {
-  /** Number of tables in level 0 at which writers are slowed down, and stopped. */
+  /** The numbers of tables in level 0 at which writers are slowed down and stopped, respectively. */
   readonly level0TablesSlow: number;
   readonly level0TablesStop: number;
-  /** Number of sealed memtables waiting for their flush at which writers are slowed down, and stopped. */
+  /**
+   * The numbers of memtables waiting for a flush at which writers are slowed down and stopped, respectively.
+   */
   readonly sealedMemtablesSlow: number;
   readonly sealedMemtablesStop: number;
-  /** Compaction debt in bytes at which writers are slowed down, and stopped. */
+  /**
+   * The compaction debts at which writers are slowed down and stopped, respectively. The debt is the number
+   * of bytes that compactions must write until no level is over its target.
+   */
   readonly compactionDebtSlow: number;
   readonly compactionDebtStop: number;
 }
@@ -34,15 +40,15 @@ export interface Backlog {
 
 export interface Strain {
   readonly pressure: WritePressure;
-  /** From 0 to 1. */
+  /** How far the store is behind, from 0 (writers do not wait) to 1 (writers are stopped). */
   readonly strain: number;
-  /** The largest backlog. */
+  /** The kind of backlog with the highest strain, or `undefined` if none slows writers down. */
   readonly cause: StallCause | undefined;
 }
 
 const NO_STRAIN: Strain = { pressure: "none", strain: 0, cause: undefined };
 
-/** The strain of the largest backlog. */
+/** Computes the strain of each kind of backlog, and returns the highest. */
 export function strainOf(backlog: Backlog, limits: ThrottleLimits): Strain {
   const { level0Tables, sealedMemtables, memtableShare, compactionDebt } = backlog;
   const { level0TablesSlow, sealedMemtablesSlow, compactionDebtSlow } = limits;
@@ -66,7 +72,7 @@ export function strainOf(backlog: Backlog, limits: ThrottleLimits): Strain {
 
 /** How often and how long writers waited. */
 export interface ThrottleCounts {
-  /** Groups of writes that were slowed down, and their total delay in milliseconds. */
+  /** The number of group commits that were delayed, and their total delay in milliseconds. */
   readonly delays: number;
   readonly delayMs: number;
   /** How often writers were stopped, by cause, and for how many milliseconds in total. */
@@ -76,11 +82,11 @@ export interface ThrottleCounts {
 
 /** Shorter waits are added up, since a timer takes at least a millisecond. */
 const WAIT_MS_MIN = 1;
-/** A longer wait is a stop, which ends as soon as the backlog changes. */
+/** The maximum length of one wait. Any remaining delay is carried over to the next group commit. */
 const WAIT_MS_MAX = 20;
 /**
- * The longest time that a group is assumed to have written: an occasional writer must not wait for its idle
- * time.
+ * The maximum time that a group commit is assumed to have taken. The time is measured since the previous one,
+ * so without this limit an occasional writer would be delayed for its idle time.
  */
 const GROUP_MS_MAX = 2;
 
@@ -88,7 +94,7 @@ export class WriteThrottle {
   readonly #clock: Clock;
   readonly #health: StoreHealth;
   readonly #strain: () => Strain;
-  /** When the last group was let through. */
+  /** The time at which the last group commit was allowed to start. */
   #letThroughAt = 0;
   /** Milliseconds that writers still have to wait. */
   #owedMs = 0;
@@ -108,15 +114,15 @@ export class WriteThrottle {
   }
 
   /**
-   * Settles when the next group may be written; `undefined`: now. Throws or rejects with `READ_ONLY` or
-   * `FAILED`.
+   * Returns a promise that settles when the next group commit may start, or `undefined` if it may start now.
+   * Throws or rejects with `READ_ONLY` or `FAILED`.
    */
   ready(): Promise<void> | undefined {
     this.#health.checkWritable();
     const { strain, cause } = this.#strain();
     if (cause === undefined || this.#health.closing) {
       this.#owedMs = 0;
-      // Without strain the clock is not read.
+      // Store 0 for "unknown" instead of the time, so that writes without strain never read the clock.
       this.#letThroughAt = 0;
       return undefined;
     }
@@ -134,7 +140,7 @@ export class WriteThrottle {
   async #wait(from: number): Promise<void> {
     await this.#health.delay(Math.min(this.#owedMs, WAIT_MS_MAX));
     const now = this.#clock.nowMs();
-    // A late timer counts for later waits, but for no more than one.
+    // If the timer fired late, credit the excess to later waits, up to `WAIT_MS_MAX`.
     this.#owedMs = Math.max(-WAIT_MS_MAX, this.#owedMs - (now - from));
     this.#letThroughAt = now;
     this.#delays++;

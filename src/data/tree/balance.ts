@@ -8,25 +8,28 @@ import type { Path } from "./path.ts";
 /** A page is split when it exceeds one of its limits. The limits are not part of the format. */
 export interface PageLimits {
   readonly leafBytes: number;
-  /** Lower, because each write to a large tree rewrites one inner page per level. */
+  /** Lower than `leafBytes`, because each write to a large tree rewrites one inner page per level. */
   readonly innerBytes: number;
   readonly items: number;
 }
 
 export const PAGE_LIMITS: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 128 };
 /**
- * A page that is less full than the first share merges with a sibling, if the result is less full than the
- * second.
+ * Fractions of a full page. A page that is at most `UNDERFULL` merges with a sibling, provided that the
+ * merged page is at most `MERGED_MAX`.
  */
 const UNDERFULL = 1 / 4;
 const MERGED_MAX = 3 / 4;
 
-/** To be called after the item at `path` was inserted or has grown. */
+/**
+ * Splits the pages on `path` that exceed a limit. Call it after the item at `path` was inserted or has grown.
+ */
 export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path): Page {
   const { pages, indexes } = path;
   const root = pages.at(-1)!;
   if (fillOf(limits, path.leaf) <= 1) return root;
-  // Queues and logs grow at one end. Leaving their other pages full halves their size.
+  // Queues and logs grow at one end, so split off only the item at that end. The other pages stay full,
+  // whereas splits in the middle would leave twice as many half-empty pages.
   const isLast = pages.every((page, height) => indexes[height] === page.length - 1);
   const isFirst = indexes.every((index) => index === 0);
   for (const page of pages) {
@@ -48,7 +51,9 @@ export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path):
   return root;
 }
 
-/** To be called after items were removed from the leaf of `path`. */
+/**
+ * Merges or removes the pages on `path` that are nearly empty. Call it after removing items from the leaf.
+ */
 export function mergeUnderfull(cache: PageCache, limits: PageLimits, { pages, indexes }: Path): Page {
   for (let height = 1; height < pages.length; height++) {
     const page = pages[height - 1]!;
@@ -86,7 +91,7 @@ function boundBefore(cache: PageCache, leaf: Page, index: number): Uint8Array {
   return key.subarray(0, common + 1);
 }
 
-/** Empties the first key of an inner page, and returns its field. */
+/** Replaces the first key of an inner page with an empty one, and returns the old key's encoded field. */
 function takeFirstKey(page: Page): Uint8Array {
   const field = page.copy(page.keyAt(0), page.valueAt(0));
   page.replace(0, page.keyAt(0), page.valueAt(0), EMPTY_FIELD);

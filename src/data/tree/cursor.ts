@@ -2,8 +2,8 @@ import type { ByteSink } from "./fields.ts";
 import type { Path } from "./path.ts";
 
 /**
- * Iterates over consecutive items of a tree. The tree must not change meanwhile, but the returned bytes stay
- * valid if it does.
+ * Iterates over consecutive items of a tree. The tree must not change during the iteration. Bytes that the
+ * cursor has returned stay valid after later changes.
  */
 export class Cursor {
   readonly #path: Path | undefined;
@@ -11,14 +11,14 @@ export class Cursor {
   readonly #count: number;
   #visited = 0;
 
-  /** `path`: the first item; `undefined` if `count` is 0. */
+  /** `path` leads to the first item. It is `undefined` if `count` is 0. */
   constructor(path: Path | undefined, count: number, step: 1 | -1) {
     this.#path = path;
     this.#count = count;
     this.#step = step;
   }
 
-  /** Moves to the next item; the first call moves to the first one. `false`: there is none. */
+  /** Moves to the next item, or to the first item on the first call. Returns `false` if none is left. */
   next(): boolean {
     if (this.#visited === this.#count) return false;
     if (this.#visited++ > 0) this.#path!.move(this.#step);
@@ -34,7 +34,7 @@ export class Cursor {
     return this.#path!.value();
   }
 
-  /** Faster than `value`, for replies with many values. */
+  /** Writes the current value to `sink`. This avoids the copy that `value` makes. */
   writeValue(sink: ByteSink): void {
     this.#path!.writeValue(sink);
   }

@@ -1,10 +1,10 @@
 /**
- * The keys and values in a page. A long one has an overflow page of its own, so that it is not rewritten with
- * its neighbors. Its field then holds a reference:
+ * Encodes the keys and values in a page, each as a field. A long key or value has an overflow page of its
+ * own, so that it is not rewritten with its neighbors. Its field then holds a reference:
  *
  *     reference = prefix, u48 page number, u32 length
  *
- * Only keys have a prefix. It decides most comparisons without the overflow page.
+ * Only keys have a prefix. The prefix decides most comparisons without a read of the overflow page.
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { compareBytes } from "../../lib/bytes.ts";
@@ -39,7 +39,8 @@ export function encodeValue(pages: PageCache, value: Uint8Array): Uint8Array {
 }
 
 /**
- * The content of the field at the offset `at`, without its first `skip` bytes. Later edits do not change it.
+ * Returns the content of the field at the offset `at`, without its first `skip` bytes. Later edits of the
+ * page do not change the returned bytes.
  */
 export function readField(pages: PageCache, page: Page, at: number, skip = 0): Uint8Array {
   if (!page.isOverflow(at)) return page.copy(at + FIELD_HEADER_BYTES + skip, page.endOfField(at));
@@ -51,17 +52,17 @@ export function overflowPageOf(page: Page, at: number): number {
   return readUint(page.bytes, page.endOfField(at) - REFERENCE_BYTES, NUMBER_BYTES);
 }
 
-/** The length of that page. */
+/** The length of the overflow page that the field at the offset `at` refers to. */
 export function overflowBytesOf(page: Page, at: number): number {
   return readUint(page.bytes, page.endOfField(at) - LENGTH_BYTES, LENGTH_BYTES);
 }
 
-/** Receives borrowed bytes, as a reply does. */
+/** A destination for bytes, such as a reply. The sink only borrows the bytes that it is given. */
 export interface ByteSink {
   bulk(bytes: Uint8Array, start?: number, end?: number): void;
 }
 
-/** Like `readField`, without a copy. */
+/** Writes the content of the field at the offset `at` to `sink`, without the copy that `readField` makes. */
 export function writeField(pages: PageCache, page: Page, at: number, sink: ByteSink): void {
   if (page.isOverflow(at)) sink.bulk(readField(pages, page, at));
   else sink.bulk(page.bytes, at + FIELD_HEADER_BYTES, page.endOfField(at));

@@ -1,23 +1,30 @@
 import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer, SPARE_BYTES } from "../buffer-pool.ts";
 import type { Page, PageOwner } from "./page.ts";
 
-/** What a kept page takes: its buffer, the offsets of its items, and its share of its collection. */
+/**
+ * The memory that a cached page takes: its buffer, the offsets of its items, and its share of its
+ * collection's object.
+ */
 const KEPT_PAGE_BYTES = BUFFER_BYTES + 1024;
 const SMALL_PAGE_BYTES = 1024;
 const SPARE_BUFFERS_MAX = 192;
 
 /**
- * Bounds the decoded pages that the leaders on a node keep between commands, with the clock algorithm: a hand
- * goes around the pages, and evicts the first one that was not used since the hand last passed it.
+ * Limits the number of decoded pages that the leaders on a node cache between commands. It uses the clock
+ * algorithm: a hand goes around the pages, and evicts the first one that was not used since the hand last
+ * passed it.
  *
- * Nothing else removes a page. One that was deleted, or whose collection was forgotten, is never used again
- * and so leaves by itself.
+ * Eviction is the only way in which a page leaves. A deleted page, or a page of a collection that has left
+ * the cache, is never used again, so the hand eventually evicts it.
  */
 export class KeptPages implements BufferSource {
   readonly #pages: Page[] = [];
   readonly #pagesMax: number;
   #hand = 0;
-  /** The current command may still use these, or even keep them again. */
+  /**
+   * Evicted pages whose buffers wait for `recycle`. The current command may still use these pages, or even
+   * add them again.
+   */
   readonly #evicted: Page[] = [];
   readonly #spare: PageBuffer[] = [];
 
@@ -28,11 +35,11 @@ export class KeptPages implements BufferSource {
   /** The caller owns the buffer. */
   take(size: number): PageBuffer {
     if (size >= BUFFER_BYTES) return newBuffer(size + 1);
-    // One command may hold very many small collections open.
+    // A small page gets a small buffer, because one command may open very many small collections.
     return this.#spare.pop() ?? newBuffer(size < SMALL_PAGE_BYTES ? size + SPARE_BYTES : BUFFER_BYTES);
   }
 
-  /** Keeps a page, unless it is kept already. May evict any other page. */
+  /** Adds a page to the cache, unless it is there already. May evict any other page. */
   add(page: Page, owner: PageOwner): void {
     if (page.owner !== undefined) return;
     let victim = this.#pages[this.#hand];
@@ -50,7 +57,7 @@ export class KeptPages implements BufferSource {
     this.#advance();
   }
 
-  /** Reuses the buffers of evicted pages. Only between commands. */
+  /** Makes the buffers of evicted pages available for reuse. Call it only between commands. */
   recycle(): void {
     while (this.#evicted.length > 0) {
       const page = this.#evicted.pop()!;

@@ -15,7 +15,10 @@ export const CLEAN_PAGES_MAX = 1024;
  */
 export class PageCache {
   readonly usage: PageUsage;
-  /** A read forgets its pages when it has this many. `KeptPages` bounds those of writes. */
+  /**
+   * A read-only command clears its cached pages when it has this many. `KeptPages` limits the pages of
+   * writes.
+   */
   cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
   readonly #shard: ShardId;
@@ -85,7 +88,7 @@ export class PageCache {
     return cached;
   }
 
-  /** Keeps `bytes`. Returns the number of their page. */
+  /** Stores `bytes` in a new overflow page, without copying them. Returns the page's number. */
   createOverflow(bytes: Uint8Array): number {
     this.reserve(bytes.length);
     const number = this.#allocate();
@@ -99,7 +102,10 @@ export class PageCache {
     this.#free(number);
   }
 
-  /** Counts new bytes, to end a command early that the transaction would reject after `save`. */
+  /**
+   * Counts `bytes` of new data, and throws once the total exceeds the size limit. This stops a command early
+   * if the transaction would reject its changes in `save` anyway.
+   */
   reserve(bytes: number): void {
     this.#unsavedBytes += bytes;
     if (this.#unsavedBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);

@@ -14,24 +14,24 @@ import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { BUFFER_BYTES, type BufferSource, type PageBuffer } from "../buffer-pool.ts";
 
-/** The number of the root, which is stored in the collection's metadata. */
+/** The page number of the root. The root page is stored in the collection's metadata. */
 export const ROOT = -1;
 export const FIELD_HEADER_BYTES = 2;
 export const OVERFLOW_FLAG = 0x8000;
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 const U48 = 6;
 const CHILD_BYTES = 2 * U48;
-/** What a splice takes in the log besides its bytes, at most. */
+/** The maximum overhead of a splice in the log, in addition to the bytes that it inserts. */
 export const SPLICE_BYTES = 8;
 
-/** What `KeptPages` tells when it evicts a page. */
+/** The object that `KeptPages` notifies when it evicts a page. */
 export interface PageOwner {
   evict(page: Page): void;
 }
 
 export class Page {
   readonly number: number;
-  /** The edits since the page was loaded or saved; `undefined`: it must be written whole. */
+  /** The edits since the page was loaded or saved, or `undefined` if the page must be written whole. */
   edits: Splice[] | undefined;
   /** The revision at which this object was last saved. */
   revision = 0;
@@ -39,7 +39,7 @@ export class Page {
   owner: PageOwner | undefined = undefined;
   isUsed = false;
   #bytes: Uint8Array;
-  /** The start of each item, and the end of the last one. May be longer than that. */
+  /** The offset of each item, then the end of the last item. Any further elements are leftovers. */
   readonly #offsets: number[];
   #length = 0;
   #editedBytes = 0;
@@ -58,7 +58,7 @@ export class Page {
     this.#index(0, size);
   }
 
-  /** Copies the page that is stored from `start` on. */
+  /** Decodes a copy of the page that begins at the offset `start` of `stored`. */
   static load(buffers: BufferSource, number: number, stored: Uint8Array, start = 0): Page {
     const buffer = buffers.take(stored.length - start);
     copyBytes(buffer.bytes, 0, stored, start, stored.length);
@@ -72,7 +72,7 @@ export class Page {
     return new Page(number, buffer, 1 + items.length, undefined);
   }
 
-  /** The item that refers to `child`. `keyField`: its encoded lower bound. */
+  /** Encodes the item by which a parent refers to `child`. `keyField` is the child's encoded lower bound. */
   static childItem(keyField: Uint8Array, child: Page): Uint8Array {
     const item = new Uint8Array(keyField.length + FIELD_HEADER_BYTES + CHILD_BYTES);
     item.set(keyField);
@@ -81,21 +81,24 @@ export class Page {
     return item;
   }
 
-  /** The transaction with this revision has taken the edits. */
+  /** Clears the edits after they were handed to the transaction with this revision. */
   saved(revision: number): void {
     this.revision = revision;
     this.edits = [];
     this.#editedBytes = 0;
   }
 
-  /** Gives up the buffer, once. The page must not be used any more. */
+  /**
+   * Gives up the page's buffer, or returns `undefined` if it was given up before. The page is unusable
+   * afterwards.
+   */
   release(): PageBuffer | undefined {
     const bytes = this.#bytes;
     this.#bytes = NO_BYTES;
     return bytes === NO_BYTES ? undefined : { bytes, offsets: this.#offsets };
   }
 
-  /** For reading in place. Valid until the next edit. */
+  /** The page's buffer, not a copy. Valid until the next edit. */
   get bytes(): Uint8Array {
     return this.#bytes;
   }
@@ -136,7 +139,7 @@ export class Page {
     return this.#bytes[at]! >= OVERFLOW_FLAG >> 8;
   }
 
-  /** A copy costs less than the first view of an array. */
+  /** Copies bytes of the page. A copy is cheaper than creating the first view (`subarray`) of an array. */
   copy(start = 0, end = this.size): Uint8Array {
     return this.#bytes.slice(start, end);
   }
@@ -166,12 +169,12 @@ export class Page {
     this.#edit(this.#offsets[index + 1]! - CHILD_BYTES, U48, bytes, this.size);
   }
 
-  /** Replaces `count` items from `index` on with encoded items, which the page keeps. */
+  /** Replaces `count` items from `index` on with encoded items. The caller must not modify `items` later. */
   replaceItems(index: number, count: number, items: Uint8Array): void {
     this.replace(index, this.keyAt(index), this.keyAt(index + count), items);
   }
 
-  /** Replaces whole fields from `start` to `end`. The first one belongs to the item `index`. */
+  /** Replaces the bytes in [start, end), which must be whole fields. `start` lies in the item `index`. */
   replace(index: number, start: number, end: number, bytes: Uint8Array): void {
     const size = this.size - (end - start) + bytes.length;
     this.#edit(start, end - start, bytes, size);
@@ -192,7 +195,7 @@ export class Page {
     this.edits?.push({ offset, length, value: bytes });
   }
 
-  /** Finds the items from `index` on. */
+  /** Recomputes the offsets of the items from `index` on. */
   #index(index: number, size: number): void {
     const bytes = this.#bytes;
     const offsets = this.#offsets;

@@ -7,7 +7,7 @@ import type { PageCache } from "./page-cache.ts";
  * tree invalidates a path.
  */
 export class Path {
-  /** By height: the page, and the index of the item or child in it. */
+  /** Both arrays are indexed by height: the page, and the index of the chosen item or child in that page. */
   readonly pages: Page[];
   readonly indexes: number[];
   readonly #cache: PageCache;
@@ -40,7 +40,9 @@ export class Path {
     }
   }
 
-  /** `rank` may equal the number of items. */
+  /**
+   * The position of the item with this rank. A rank equal to the number of items gives the end of the tree.
+   */
   static toRank(cache: PageCache, root: Page, rank: number): Path {
     const path = new Path(cache, root, 0);
     let left = rank;

@@ -80,8 +80,8 @@ export class Tree {
   }
 
   /**
-   * The items with ranks from `from` up to `to`, which is excluded and at most `size`. In reverse, the cursor
-   * begins at `to - 1`.
+   * Returns a cursor over the items with ranks in [from, to). `to` must not exceed `size`. In reverse, the
+   * cursor begins at `to - 1`.
    */
   range(from: number, to: number, isReverse = false): Cursor {
     if (from >= to) return new Cursor(undefined, 0, 1);

@@ -3,22 +3,23 @@
  * 1996), with the levels of LevelDB and the level sizes of RocksDB. Level 0 holds flushed memtables, which
  * overlap. Every deeper level is one sorted run of disjoint tables.
  *
- * The policy picks the first that applies:
+ * The policy picks the first action that applies:
  *
  * 1. Drop tables of which no reader can see anything.
  * 2. Compact the level that is most over its target into the next one.
- * 3. Merge level 0 into the next one if many reads had to look there (`compactor.ts`).
+ * 3. Merge level 0 into the next level if many reads had to search level 0 (`compactor.ts`).
  * 4. Remove garbage (tombstones, expired values, versions kept for old snapshots): merge a table with the
- *    tables that its tombstones hide, or rewrite it if they hide nothing. Only if it frees enough for what it
- *    reads. Tables of level 0 wait for this until the store is hardly written to (`garbage-timer.ts`).
+ *    tables that its tombstones hide, or rewrite it if they hide nothing. The merge must free enough bytes
+ *    relative to those that it reads. In level 0, garbage is removed only when the store is nearly idle
+ *    (`garbage-timer.ts`).
  *
  * In a level that is too full, the policy picks the table that overlaps the fewest bytes of the next level,
  * relative to its own size. The oldest table wins a tie. With uniform updates this is as good as LevelDB's
  * round robin over the key space. With skewed updates it avoids merges that rewrite much data in order to
  * move little.
  *
- * It does not run anything (`compactor.ts` does), and it never sees entries, only the tables' metadata. It is
- * a pure function, so tests and `bench/engine/sim-store.ts` run it without a disk.
+ * The policy does not run anything (`compactor.ts` does), and it never sees entries, only the tables'
+ * metadata. It is a pure function, so tests and `bench/engine/sim-store.ts` run it without a disk.
  */
 
 import { endsBefore, overlap, overlapping, rangeOf } from "../key-range.ts";
@@ -36,15 +37,17 @@ import {
 import { type LevelLimits, levelScore, levelTargets } from "./level-targets.ts";
 
 export interface CompactionLimits extends LevelLimits {
-  /** A compaction ends a table with the key that makes it this long, in bytes. */
+  /**
+   * The target size of an output table. A compaction starts a new table after the key that reaches this size.
+   */
   readonly tableBytes: number;
-  /** Garbage alone justifies a merge that frees at least this share of the bytes it reads. */
+  /** A merge is run just to remove garbage if it frees at least this fraction of the bytes that it reads. */
   readonly garbageShare: number;
 }
 
 /**
- * An output table may overlap this many times its target length in the level below. A table that overlaps
- * more is not moved there unchanged.
+ * An output table may overlap at most this many times `tableBytes` of data in the level below it. The same
+ * limit applies to a table that is moved without a rewrite.
  */
 export const BELOW_TABLES = 10;
 
@@ -72,8 +75,8 @@ function pickDrop(view: CompactionView): CompactionPlan | undefined {
 }
 
 /**
- * The number of a table's tombstones, plus its expiring values once all of those have expired. They only hide
- * older entries.
+ * Counts a table's tombstones, plus its expiring values if all of them have expired. The only purpose of
+ * these entries is to hide older versions.
  */
 function pointGarbageOf({ tombstones, expiring, latestExpiry }: TableMeta, now: number): number {
   return tombstones + (latestExpiry <= now ? expiring : 0);
@@ -98,7 +101,7 @@ function pickFullLevel(view: CompactionView, limits: CompactionLimits): Compacti
     const score = levelScore(targets, level, levels[0]!.length, limits);
     if (score >= 1) full.push({ level, score });
   }
-  // The upper level wins a tie: level 0 slows reads and writers most.
+  // The upper level wins a tie, because a full level 0 slows down reads and writes the most.
   full.sort((a, b) => b.score - a.score || a.level - b.level);
   for (const { level } of full) {
     const plan = level === 0 ? pickLevel0(view, limits, targets.base) : pickPush(view, limits, level);
@@ -107,7 +110,7 @@ function pickFullLevel(view: CompactionView, limits: CompactionLimits): Compacti
   return undefined;
 }
 
-/** The plan that compacts level 0, whether or not the level is full; `undefined`: the level is empty. */
+/** Plans a compaction of level 0, whether or not the level is full. Returns `undefined` if it is empty. */
 export function readPlan(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   if (view.levels[0]!.length === 0) return undefined;
   return pickLevel0(view, limits, levelTargets(view.levels, limits).base, "reads");
@@ -121,8 +124,8 @@ function pickRead(view: CompactionView, limits: CompactionLimits): CompactionPla
 }
 
 /**
- * Plans a compaction of level 0 into the base level, the first deeper level that is in use. It moves all
- * tables that need no rewrite. If there are none, it merges the oldest table together with all tables of
+ * Plans a compaction of level 0 into the base level, the first deeper level that is in use. The plan moves
+ * all tables that need no rewrite. If there are none, it merges the oldest table together with all tables of
  * level 0 that overlap it, directly or indirectly.
  */
 function pickLevel0(
@@ -141,7 +144,10 @@ function pickLevel0(
   return level0Plan(levels, cause, base, level0Component(level0, level0[0]!), limits);
 }
 
-/** Plans `component` of level 0, which overlaps nothing else there, into the base level. */
+/**
+ * Plans the compaction of `component` into the base level. `component` is a set of tables in level 0 that
+ * overlap no other table of level 0.
+ */
 export function level0Plan(
   levels: CompactionView["levels"],
   cause: "level 0" | "reads" | "manual",
@@ -160,8 +166,8 @@ function pickPush(view: CompactionView, limits: CompactionLimits, level: number)
 }
 
 /**
- * Plans one table into the next level: moved if it overlaps nothing there, unless a rewrite would remove
- * enough garbage.
+ * Plans the compaction of one table into the next level. The table is moved without a rewrite if `canMove`
+ * allows it, unless a rewrite would remove enough garbage.
  */
 export function pushPlan(
   view: CompactionView,
@@ -180,8 +186,8 @@ export function pushPlan(
 }
 
 /**
- * Whether a table can move to `level` without a rewrite. It must overlap nothing there. Nor may it overlap
- * too much of the level below that, because its next compaction would have to rewrite all of that data.
+ * Whether a table can move to `level` without a rewrite. The table must overlap nothing in `level`. It must
+ * not overlap too much of `level + 1` either, because its next compaction would rewrite all of that data.
  */
 function canMove(
   levels: CompactionView["levels"],
@@ -194,7 +200,10 @@ function canMove(
   return below === undefined || bytesOf(overlapping(below, table)) <= BELOW_TABLES * tableBytes;
 }
 
-/** The table of `level` that rewrites the fewest bytes below per byte moved, among those not in use. */
+/**
+ * Picks the table of `level` that overlaps the fewest bytes of the next level, relative to its own size.
+ * Tables that a running compaction uses are skipped.
+ */
 function cheapestTable(view: CompactionView, level: number): TableMeta | undefined {
   const next = view.levels[level + 1]!;
   let best: TableMeta | undefined;
@@ -208,7 +217,8 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
       bytes += next[i]!.bytes;
       entries += next[i]!.entries;
     }
-    // A tombstone also removes what it hides below, so it counts as one entry of the next level.
+    // A tombstone also removes the entry that it hides, so credit it with the size of an average entry of the
+    // next level.
     const hidden = entries === 0 ? 0 : Math.min(bytes, (garbageOf(table, view.now) * bytes) / entries);
     const cost = bytes / (table.bytes + hidden);
     if (cost > bestCost || (cost === bestCost && table.number > best!.number)) continue;
@@ -225,8 +235,8 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
 export const IDLE_SHARE = 1 / 4;
 
 /**
- * Looks for garbage from the deepest level up. Tombstones there hide nothing and are cheap to remove, and
- * later merges from above then have less to read.
+ * Looks for garbage from the deepest level up. Tombstones in the deepest level hide nothing, so they are
+ * cheap to remove, and later merges into that level have less to read.
  */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
@@ -243,8 +253,8 @@ function pickGarbage(view: CompactionView, limits: CompactionLimits): Compaction
 }
 
 /**
- * Merges tables of level 0 into the base level if their garbage, with what it hides, is enough of the bytes
- * read.
+ * Plans a merge of level 0 tables into the base level, if their garbage and the data that it hides make up at
+ * least the fraction `share` of the bytes to read.
  */
 function pickLevel0Garbage(
   view: CompactionView,
@@ -269,7 +279,7 @@ function pickLevel0Garbage(
       if (one.rangeTombstones > 0) freed += hiddenByRanges(one);
     }
     for (const one of [...component, ...hidden]) entries += one.entries;
-    // Each tombstone goes, and so does an entry that it hides.
+    // Assume that each tombstone frees two entries: itself and the entry that it hides.
     freed += (Math.min(2 * garbage, entries) * read) / Math.max(1, entries);
     if (freed < share * read) continue;
     const plan = mergePlan(levels, causeOf(table, now), 0, base, component, limits.tableBytes);
@@ -279,9 +289,10 @@ function pickLevel0Garbage(
 }
 
 /**
- * Merges a table with the tables that its garbage hides, or rewrites it if it hides nothing. `undefined` if
- * that frees less than `share` of the bytes read: thinly spread tombstones wait until their own level is
- * full. A range tombstone may hide any number of entries, so a table with one is always worth it.
+ * Plans a merge of a table with the tables that its garbage hides, or a rewrite if it hides nothing. Returns
+ * `undefined` if the plan would free less than `share` of the bytes read, so thinly spread tombstones wait
+ * until their level is full. A table with a range tombstone always passes this test, because a range
+ * tombstone may hide any number of entries.
  */
 export function garbagePlan(
   view: CompactionView,
@@ -306,7 +317,7 @@ export function garbagePlan(
     if (!isWorthIt(freed, table.bytes + bytes)) return undefined;
     return mergePlan(levels, cause, level, below, [table], limits.tableBytes);
   }
-  // Versions that were kept for snapshots go as well, if the snapshots are gone.
+  // A rewrite also drops the old versions that were kept for snapshots, once those snapshots are released.
   const kept = (table.bytes * table.overwritten) / Math.max(1, table.entries);
   return canBeCleaned(view, level, table) && isWorthIt(own + kept, table.bytes)
     ? mergePlan(levels, cause, level, level, [table], limits.tableBytes)
@@ -314,8 +325,8 @@ export function garbagePlan(
 }
 
 /**
- * Whether rewriting the table removes all its garbage: nothing deeper needs it, and no snapshot is older than
- * the table's newest entry.
+ * Whether rewriting the table removes all its garbage. This requires that no deeper table overlaps it, and
+ * that no snapshot is older than its newest entry.
  */
 function canBeCleaned({ levels, oldestSnapshot }: CompactionView, level: number, table: TableMeta): boolean {
   return table.largestSequence <= oldestSnapshot && !overlapsFrom(levels, level + 1, table);

@@ -1,7 +1,7 @@
 /**
  * Runs compactions, one at a time, as long as the policy plans one or a caller has requested one. Merges run
  * on the background thread; one durable manifest edit replaces their inputs with their outputs. Moving or
- * dropping a table is a manifest edit only.
+ * dropping a table takes only a manifest edit.
  */
 import type { Background, Log } from "../../env/env.ts";
 import { COMPACT_JOB } from "../background-jobs.ts";
@@ -27,11 +27,12 @@ import {
 } from "./span-compaction.ts";
 
 /**
- * A merge rewrites 25 bytes in the time that a get takes to look into one more table. But it has a thread of
- * its own, while the program waits for a get. So the time of gets counts five times.
+ * Each read of a table in level 0 justifies rewriting this many bytes. A merge rewrites 25 bytes in the time
+ * that a get needs to search one more table. The get's time counts five times, because the program waits for
+ * a get, while a merge runs on its own thread.
  */
 const BYTES_PER_READ = 125;
-/** Fewer reads are never worth a change of the tables. */
+/** The minimum number of reads in level 0 that can trigger a compaction. */
 const READS_MIN = 10_000;
 
 /** What the compactor needs of the engine. */
@@ -46,11 +47,11 @@ export interface CompactorHost {
   table(level: number): TableOptions;
   /** Sequence numbers of the snapshots, ascending. */
   snapshots(): number[];
-  /** The store's time: all reads are at it or later. */
+  /** The store's time. No read uses an earlier time, so values that have expired by then can be dropped. */
   now(): number;
 }
 
-/** A call of `compact` that waits for its span. */
+/** A call of `compact` that waits until its key range is compacted. */
 interface SpanRequest {
   progress: SpanProgress;
   readonly resolve: () => void;
@@ -59,7 +60,7 @@ interface SpanRequest {
 
 /** What compactions have done since the store was opened. */
 export interface CompactionCounts {
-  /** Merges, then tables that were moved or dropped without being read. */
+  /** The number of merges, and the numbers of tables that were moved or dropped without being read. */
   readonly merges: number;
   readonly moved: number;
   readonly dropped: number;
@@ -72,20 +73,23 @@ export class Compactor {
   shortage: string | undefined;
   readonly #host: CompactorHost;
   readonly #limits: CompactionLimits;
-  /** Shared with the background thread: 1 tells the running merge to end early. */
+  /** A flag shared with the background thread. The value 1 tells the running merge to end early. */
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #spans: SpanRequest[] = [];
   #running: Promise<void> | undefined;
-  /** Garbage in level 0 may be merged; see `mergeLevel0Garbage`. */
+  /** Whether level 0 may be merged just to remove garbage; see `mergeLevel0Garbage`. */
   #mergesLevel0Garbage = false;
-  /** Tables of level 0 up to this number have been read so often that merging them is worth it. */
+  /** Tables of level 0 up to this file number have been read so often that merging them is worthwhile. */
   #readUpTo: number | undefined;
-  /** The tables whose reads are being counted for that. */
+  /** The tables for which `#watchReads` last started to count reads. */
   #watched: readonly (readonly TableMeta[])[] | undefined;
-  /** The cached debt, and the tables that it was computed for. */
+  /** The cached result of `debt`, and the tables that it was computed for. */
   #debt = 0;
   #debtOf: readonly (readonly TableMeta[])[] | undefined;
-  /** When the next table will have expired, and the tables that this was computed for. */
+  /**
+   * The next time at which all expiring values of a table have expired, and the tables that this time was
+   * computed for.
+   */
   #nextExpiry = 0;
   #expiryOf: readonly (readonly TableMeta[])[] | undefined;
   #merges = 0;
@@ -128,8 +132,8 @@ export class Compactor {
   }
 
   /**
-   * Merges level 0 when gets and seeks have spent enough time there. So reads get faster once a store is
-   * hardly written to, and a store that is hardly read is not rewritten for them.
+   * Arranges for level 0 to be merged once gets and seeks have spent enough time searching it. Reads thus get
+   * faster even if writes never fill level 0, while a store with few reads is spared the rewrite.
    */
   #watchReads(): void {
     const { levels } = this.#host;
@@ -152,7 +156,8 @@ export class Compactor {
   }
 
   /**
-   * Starts the compactions that the new time `now` makes worthwhile. Cheap unless another table has expired.
+   * Starts the compactions that have become worthwhile because values have expired by `now`. Returns quickly
+   * unless the tables have changed, or the expiring values of one more table have all expired.
    */
   timeAdvanced(now: number): void {
     const { metas } = this.#host.levels;
@@ -185,7 +190,7 @@ export class Compactor {
     return done;
   }
 
-  /** Ends the running compaction early, and resolves when it has ended. Only its work so far is lost. */
+  /** Ends the running compaction early, and resolves when it has ended. Its partial output is discarded. */
   async stop(): Promise<void> {
     requestStop(this.#stop);
     await this.#running;
@@ -194,7 +199,7 @@ export class Compactor {
 
   async #run(): Promise<void> {
     const { health, log, directory } = this.#host;
-    // `#running` must be set before this function can end.
+    // Yield first, so that `start` assigns `#running` before the `finally` block below clears it.
     await Promise.resolve();
     try {
       for (;;) {
@@ -210,7 +215,7 @@ export class Compactor {
           if (isStopped(error)) break;
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
-          // Logged once per wait: a disk may stay full for days.
+          // Warn only on the first failed attempt, because a disk may stay full for days.
           if (this.shortage === undefined)
             log.warn("compaction waits for disk space", { directory, error: messageOf(error) });
           this.shortage = messageOf(error);
@@ -231,7 +236,10 @@ export class Compactor {
     }
   }
 
-  /** The next step: level 0 first, since it must not grow; then requested spans; then the rest. */
+  /**
+   * Picks the next compaction. Level 0 comes first, because it must not grow. The key ranges requested with
+   * `compact` come second, and the other levels last.
+   */
   #next():
     | (SpanCompaction & { readonly request: SpanRequest })
     | (SpanCompaction & { request?: undefined })
@@ -287,8 +295,9 @@ export class Compactor {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
-    // A merge writes hardly more than it reads, so a quarter more is safe. Each table below can add one early
-    // cut.
+    // Reserve enough file numbers. A merge writes hardly more than it reads, so a margin of a quarter is
+    // safe. Each table in the level below the output can end one output table early, which takes one more
+    // number.
     const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
     const argument: CompactArgument = {
       directory,
@@ -318,10 +327,13 @@ export class Compactor {
   }
 }
 
-/** The progress of compactions that belong to no span. */
+/** A placeholder for the progress of compactions that `compact` did not request. */
 const NO_SPAN = compactSpan({}, 0);
 
-/** Sorted runs: each table of level 0 alone, the tables of each other level together. */
+/**
+ * Groups the file numbers of `inputs` into sorted runs. Each table of level 0 is a run of its own, and the
+ * tables of each deeper level form one run.
+ */
 function runsOf(inputs: readonly TableMeta[]): number[][] {
   const runs: number[][] = [];
   const sorted = new Map<number, number[]>();

@@ -23,12 +23,15 @@ export interface FlushArgument {
   readonly memtable: SharedMemtable;
   /** Sequence numbers of the snapshots, ascending. */
   readonly snapshots: readonly number[];
-  /** The store's time in milliseconds: all reads are at it or later. */
+  /**
+   * The store's time in milliseconds. No read uses an earlier time, so values that have expired by then can
+   * be dropped.
+   */
   readonly now: number;
   readonly table: TableOptions;
 }
 
-/** Writes a memtable as one table, durable except for its directory entry. */
+/** Writes a memtable as one table and syncs the file. The caller must sync the directory. */
 export async function flushMemtable(
   fs: FileSystem,
   argument: FlushArgument,
@@ -38,8 +41,7 @@ export async function flushMemtable(
   const memtable = Memtable.attach(argument.memtable);
   const stripes = new Stripes(argument.snapshots);
   const rangeTombstones = mergeTombstones(memtable.rangeTombstones, stillRead(stripes));
-  // A flush does not know which keys the older tables hold, so it keeps every tombstone that may hide one of
-  // them.
+  // A flush does not know which keys the older tables hold, so it keeps every tombstone that may hide a key.
   const visible = new Visibility(stripes, now, rangeTombstones, undefined);
   const options = { directory, numbers: [fileNumber], tableBytes: Number.POSITIVE_INFINITY, table };
   const run = new SortedRunWriter(fs, options, visible.keptRangeTombstones());

@@ -1,7 +1,7 @@
 /**
  * Flushes sealed memtables to tables of level 0, oldest first, on the background thread. A memtable stays
  * readable until the manifest edit that names its table is durable. Only then are its log files released and
- * its waiters told.
+ * the callers of `flushed` notified.
  */
 import type { Background } from "../../env/env.ts";
 import { FLUSH_JOB } from "../background-jobs.ts";
@@ -17,7 +17,7 @@ import type { FlushArgument } from "./flush-job.ts";
 export interface SealedMemtable {
   readonly seal: number;
   readonly memtable: Memtable;
-  /** The last sequence number and the last log record in it. */
+  /** The sequence number of the memtable's last write, and the number of its last log record. */
   readonly lastSequence: number;
   readonly lastRecord: number;
 }
@@ -32,7 +32,7 @@ export interface FlusherHost {
   readonly table: TableOptions;
   /** Sequence numbers of the snapshots, ascending. */
   snapshots(): number[];
-  /** The store's time: all reads are at it or later. */
+  /** The store's time. No read uses an earlier time, so values that have expired by then can be dropped. */
   now(): number;
   /** Called when the memtable's table is durable and the memtable is no longer read. */
   flushed(sealed: SealedMemtable): void;
@@ -77,7 +77,10 @@ export class Flusher {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when this seal and all earlier ones are durable. Rejects if the store fails or is closed. */
+  /**
+   * Resolves when the memtable with the number `seal` and all earlier ones are durable in tables. Rejects if
+   * the store fails or is closed.
+   */
   flushed(seal: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiters.push({ seal, resolve, reject });
@@ -135,8 +138,8 @@ export class Flusher {
       this.#flushes++;
       this.#bytesWritten += written.bytes;
     }
-    // Until here both the memtable and its table were read: duplicates are harmless, and no entry was ever
-    // missing.
+    // Remove the memtable only now that its table is in place. Reads in between saw each entry twice, which
+    // is harmless, and never missed one.
     this.#sealed.shift();
     this.#host.flushed(oldest);
     const waiting = this.#waiters;

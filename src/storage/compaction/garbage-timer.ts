@@ -1,10 +1,10 @@
 /**
- * Frees the space of deleted and expired data on a store that is hardly written to. On a busy one, memtables
- * fill, and level 0 is merged, so deletions soon meet what they delete. On an idle one they would stay in the
- * memtable or in level 0 for ever, and so would the data.
+ * Frees the space of deleted and expired data in a store with few writes. In a busy store, memtables fill up
+ * and level 0 is merged, so tombstones soon meet the data that they delete. In an idle store, the tombstones
+ * would stay in the memtable or in level 0 forever, and the deleted data would stay on disk.
  *
- * Some seconds after garbage was made, this estimates how much space it takes. If that is worth the work, the
- * memtable is flushed. Once nothing has been flushed for as long, garbage in level 0 may be merged
+ * A few seconds after garbage appears, the timer estimates its size, and flushes the memtable if that frees
+ * enough space. Once a whole delay passes without a flush, garbage in level 0 may be merged
  * (`compaction-policy.ts`).
  */
 import type { Clock, Timer } from "../../env/env.ts";
@@ -16,7 +16,7 @@ import { type LevelLimits, levelTargets } from "./level-targets.ts";
 export interface GarbageLimits {
   /** Milliseconds from a deletion to the check whether a flush or a merge of level 0 would free its space. */
   readonly garbageDelayMs: number;
-  /** Less garbage than this, in bytes, never causes a flush. */
+  /** The minimum amount of garbage that justifies a flush. */
   readonly garbageBytesMin: number;
   readonly garbageShare: number;
 }
@@ -24,7 +24,7 @@ export interface GarbageLimits {
 export interface GarbageTimerHost {
   readonly clock: Pick<Clock, "timer">;
   readonly levels: Levels;
-  /** The store's time, and the one that it can advance to after a flush. */
+  /** Returns the store's time, and the time to which it can advance once the memtable is flushed. */
   times(): { readonly now: number; readonly afterFlush: number };
   memtable(): Memtable;
   /** How many memtables have been sealed. */
@@ -36,7 +36,7 @@ export interface GarbageTimerHost {
   mergeLevel0(): void;
 }
 
-/** So many entries of the memtable, evenly spread, are examined for an estimate. */
+/** The number of evenly spread memtable entries that are examined to estimate the garbage. */
 const SAMPLES = 256;
 
 export class GarbageTimer {
@@ -50,7 +50,7 @@ export class GarbageTimer {
     this.#limits = limits;
   }
 
-  /** There may be garbage that was not there before. Cheap while a check is due already. */
+  /** Schedules a check, unless one is scheduled already. Call it whenever there may be new garbage. */
   start(): void {
     if (this.#timer !== undefined || this.#stopped) return;
     const seals = this.#host.seals();
@@ -58,11 +58,11 @@ export class GarbageTimer {
       this.#timer = undefined;
       this.#check(seals);
     });
-    // A program that does not close its store may end before that.
+    // The timer must not keep the process alive if the program never closes its store.
     this.#timer.unref?.();
   }
 
-  /** Level 0 has a new table, or the store was opened. */
+  /** Call this when level 0 has a new table, and when the store was opened. */
   level0Changed(): void {
     const hasGarbage = this.#host.levels.metas[0]!.some(
       ({ tombstones, rangeTombstones, expiring }) => tombstones + rangeTombstones + expiring > 0,
@@ -81,13 +81,14 @@ export class GarbageTimer {
     if (host.isFlushing()) this.start();
     else if (this.#isFlushWorthwhile()) host.flush();
     else if (host.seals() === sealsBefore) host.mergeLevel0();
-    // A memtable was flushed meanwhile: level 0 may soon be full anyway.
+    // A memtable was flushed during the delay, so level 0 may soon be full and merged anyway. Check again
+    // later.
     else this.start();
   }
 
   /**
-   * Whether a flush frees enough. In the worst case all of the base level is read to get rid of what the
-   * memtable hides.
+   * Whether a flush would free enough space. The threshold grows with the base level (the first level in use
+   * below level 0), because removing the data that the memtable hides may take a merge of that whole level.
    */
   #isFlushWorthwhile(): boolean {
     const { levels } = this.#host;
@@ -97,7 +98,7 @@ export class GarbageTimer {
     return this.#memtableGarbage() + this.#expiredAfterFlush() >= least;
   }
 
-  /** Estimate of the bytes that the memtable's deletions hide in tables, and of what they take in the log. */
+  /** Estimates the bytes that the memtable's deletions hide in tables, plus their own size in the log. */
   #memtableGarbage(): number {
     const { levels } = this.#host;
     const { afterFlush } = this.#host.times();
@@ -113,7 +114,10 @@ export class GarbageTimer {
     return bytes + (hidden * memtable.count + keys.length * memtable.byteLength) / Math.max(1, examined);
   }
 
-  /** Bytes of the tables whose values have all expired as soon as a flush lets the store's time advance. */
+  /**
+   * Estimates the bytes in tables that will expire as soon as a flush lets the store's time advance. A table
+   * counts only if all its expiring values have expired by then.
+   */
   #expiredAfterFlush(): number {
     const { now, afterFlush } = this.#host.times();
     let bytes = 0;

@@ -10,10 +10,10 @@ export interface SortedRunOptions {
   readonly directory: string;
   /** File numbers for the tables. If they run out, the last table takes the rest. */
   readonly numbers: readonly number[];
-  /** A table ends with the key that makes it this long, in bytes. */
+  /** The target size of a table. The writer starts a new table after the key that reaches this size. */
   readonly tableBytes: number;
   readonly table: TableOptions;
-  /** Where a table should end earlier. */
+  /** Decides where a table ends before it reaches `tableBytes`. */
   readonly cuts?: OutputCuts;
 }
 
@@ -28,20 +28,25 @@ export class SortedRunWriter {
   readonly #ranges: FragmentedTombstones;
   readonly #written: WrittenTable[] = [];
   #writer: TableWriter | undefined;
-  /** The next fragment of range tombstones to open. */
+  /** The index of the next fragment of `#ranges` to write. */
   #nextRange = 0;
-  /** The part of the open fragment that is not yet written. */
+  /**
+   * The unwritten part of the open fragment, which is the range tombstone fragment that the writer has
+   * reached.
+   */
   #openStart: Uint8Array | undefined;
   #openEnd: Uint8Array | undefined;
 
-  /** `ranges`: the range tombstones to write. */
+  /** `ranges` holds the range tombstones to write. */
   constructor(fs: FileSystem, options: SortedRunOptions, ranges: FragmentedTombstones) {
     this.#fs = fs;
     this.#options = options;
     this.#ranges = ranges;
   }
 
-  /** Adds the next entry. `isFirstOfKey`: no version of its key was added before. Throws `FileError`. */
+  /**
+   * Adds the next entry. `isFirstOfKey` says that no version of its key was added yet. Throws `FileError`.
+   */
   add(entry: Entry, isFirstOfKey: boolean): void {
     if (isFirstOfKey) {
       if (this.#openStart !== undefined || this.#nextRange < this.#ranges.count) {
@@ -54,7 +59,7 @@ export class SortedRunWriter {
     this.#currentWriter().add(entry);
   }
 
-  /** Writes the rest. Then all tables are durable except for their directory entries. */
+  /** Completes the last table. All tables are then synced, but the caller must sync the directory. */
   finish(): WrittenTable[] {
     this.#rangesUpTo(undefined);
     this.#endTable();
@@ -69,7 +74,10 @@ export class SortedRunWriter {
     }
   }
 
-  /** Opens all fragments that begin at or before `key`, and writes those that end there. */
+  /**
+   * Opens each fragment that begins at or before `key`, and writes each that ends at or before `key`. If
+   * `key` is `undefined`, writes all remaining fragments.
+   */
   #rangesUpTo(key: Uint8Array | undefined): void {
     const { starts, ends } = this.#ranges;
     for (;;) {
@@ -99,7 +107,7 @@ export class SortedRunWriter {
     this.#writeOpen(key);
     this.#endTable();
     if (end === undefined) return;
-    // Fragments that ended earlier are written already.
+    // The open fragment extends beyond `key`, so the next table gets the rest of it.
     this.#openStart = key;
     this.#openEnd = end;
   }

@@ -18,9 +18,12 @@ import { compareRanges, type Entry, SEQUENCE_MAX } from "../entry.ts";
 import { containsKey, endsBefore, type KeyRange, overlapping } from "../key-range.ts";
 import { FragmentedTombstones, type StillRead } from "../range-tombstones/fragmented-tombstones.ts";
 
-/** Stripes of sequence numbers: 0 is the oldest, and each ends with the sequence number of a snapshot. */
+/**
+ * The snapshots divide the sequence numbers into stripes. Stripe 0 is the oldest, and each stripe but the
+ * last ends with the sequence number of a snapshot.
+ */
 export class Stripes {
-  /** Ascending. */
+  /** The sequence numbers of the snapshots, ascending. */
   readonly #snapshots: readonly number[];
 
   constructor(snapshots: readonly number[]) {
@@ -45,7 +48,7 @@ export class Stripes {
   }
 }
 
-/** Of two tombstones over the same keys, the older one matters only to a snapshot between them. */
+/** If two tombstones cover the same keys, the older one is needed only if a snapshot lies between them. */
 export function stillRead(stripes: Stripes): StillRead {
   return (older, newer) => stripes.of(older) !== stripes.of(newer);
 }
@@ -57,7 +60,7 @@ export class Visibility {
   readonly #deeper: readonly KeyRange[] | undefined;
   /** The index of the first range tombstone that ends after the current entry's key. */
   #range = 0;
-  /** The first of the deeper ranges that does not end before the last tombstone's key. */
+  /** The index of the first range in `#deeper` that does not end before the last tombstone's key. */
   #deeperAt = 0;
   #key = new Uint8Array(256);
   #keyLength = -1;
@@ -66,8 +69,9 @@ export class Visibility {
   #isFirstOfKey = false;
 
   /**
-   * `now`: the store's time. `rangeTombstones`: those of all inputs. `deeper`: disjoint, sorted ranges in
-   * which tables below the output have keys; `undefined`: not known, so every tombstone is kept.
+   * `now` is the store's time, and `rangeTombstones` holds the range tombstones of all inputs. `deeper` lists
+   * the disjoint, sorted key ranges of the tables below the output level. If `deeper` is `undefined`, those
+   * ranges are unknown, and every tombstone is kept.
    */
   constructor(
     stripes: Stripes,
@@ -81,7 +85,7 @@ export class Visibility {
     this.#deeper = deeper;
   }
 
-  /** Whether the last entry that was kept is the first one kept of its key. */
+  /** Whether the most recently kept entry is the first version of its key that was kept. */
   get isFirstOfKey(): boolean {
     return this.#isFirstOfKey;
   }

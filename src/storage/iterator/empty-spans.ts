@@ -15,17 +15,19 @@ export interface EmptySpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
   readonly sequence: number;
-  /** In milliseconds; 0 if nothing in the span was an expired value. */
+  /**
+   * The reader's time in milliseconds, or 0 if the span holds no expired value and so is empty at any time.
+   */
   readonly now: number;
 }
 
-/** Each put searches the spans, so they are few. */
+/** The maximum number of spans. It is small because every put searches the spans. */
 const SPANS_MAX = 64;
 
 export class EmptySpans {
   /** Disjoint, in key order. */
   #spans: EmptySpan[] = [];
-  /** How many keys that do not exist all scans together have stepped over. */
+  /** The total number of deleted or expired keys that scans have stepped over. */
   passed = 0;
   /** The sequence number of the newest write. */
   #newest: number;
@@ -38,12 +40,15 @@ export class EmptySpans {
     return this.#spans;
   }
 
-  /** Whether `add` accepts what a reader at `sequence` has found. */
+  /** Whether `add` accepts a span from a reader at `sequence`. It does only if nothing was written since. */
   accepts(sequence: number): boolean {
     return sequence === this.#newest;
   }
 
-  /** The span that contains `key[0, keyEnd)`, if it holds for a reader at `sequence` and `now`. */
+  /**
+   * Returns the span that contains `key[0, keyEnd)`, if that span is empty for a reader at `sequence` and
+   * `now`.
+   */
   over(key: Uint8Array, keyEnd: number, sequence: number, now: number): EmptySpan | undefined {
     const span = this.#spans[this.#firstBehind(key, 0, keyEnd)];
     if (span === undefined || sequence < span.sequence || now < span.now) return undefined;
@@ -51,8 +56,8 @@ export class EmptySpans {
   }
 
   /**
-   * Adds what a reader has found, and joins it with the spans that it touches. Ignored if there were writes
-   * since the reader's sequence number: they may be in the span.
+   * Adds a span that a reader has found empty, and joins it with the spans that it touches. The span is
+   * ignored if there were writes after the reader's sequence number, because they may have put keys into it.
    */
   add(found: EmptySpan): void {
     if (!this.accepts(found.sequence) || compareBytes(found.start, found.end) >= 0) return;
@@ -72,8 +77,8 @@ export class EmptySpans {
   }
 
   /**
-   * Takes note of the `count` encoded operations in `bytes[at, ...)`, the last of which has the number
-   * `newest`.
+   * Removes from the spans each key that a batch puts. The batch has `count` encoded operations, from
+   * `bytes[at]` on. `newest` is the sequence number of the last one.
    */
   written(bytes: Uint8Array, at: number, count: number, newest: number): void {
     this.#newest = newest;
@@ -88,7 +93,7 @@ export class EmptySpans {
     }
   }
 
-  /** There is something at the key `bytes[start, end)` now. */
+  /** Splits the span that contains the key `bytes[start, end)`, because that key now exists. */
   #cutAt(bytes: Uint8Array, start: number, end: number): void {
     const index = this.#firstBehind(bytes, start, end);
     const span = this.#spans[index];
@@ -110,7 +115,7 @@ export class EmptySpans {
     this.#spans = spans.sort((a, b) => compareBytes(a.start, b.start));
   }
 
-  /** The index of the first span that ends behind the key `bytes[start, end)`. */
+  /** The index of the first span that ends after the key `bytes[start, end)`. */
   #firstBehind(bytes: Uint8Array, start: number, end: number): number {
     const spans = this.#spans;
     let low = 0;

@@ -3,14 +3,16 @@ export interface Pin {
   readonly sequence: number;
 }
 
-/** The sequence numbers that are being read at. */
+/** Tracks the sequence numbers at which snapshots and open iterators read. */
 export class Pins {
   readonly #pins = new Set<Pin>();
-  /** The number of pins at `#newest`. A merged scan opens many iterators there. */
+  /**
+   * The number of pins at the sequence number `#newest`. A merged scan opens many iterators at one number.
+   */
   #newestCount = 0;
   #newest = -1;
 
-  /** The newest pinned sequence number; -1 if there is none. A memtable may overwrite versions above it. */
+  /** The newest pinned sequence number, or -1 if there is none. A memtable may overwrite newer versions. */
   get newest(): number {
     return this.#newest;
   }

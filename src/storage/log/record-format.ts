@@ -6,12 +6,14 @@
  *     header = 8 bytes magic, u32 format version, u32 zero, u64 number, u64 mark, u64 checksum of the 32 bytes before
  *     record = u64 checksum, u32 header checksum, u32 payload length, u32 position, u32 durable, u8 type, payload
  *
- * A record has its own position in the file, and the offset up to which the file was durable when it was
- * written. That tells a torn tail from damage (see `RecordReader`).
+ * A record stores its own position in the file, and the offset up to which the file was durable when the
+ * record was written. With these, a reader can distinguish a write that a crash cut short from damage (see
+ * `RecordReader`).
  *
- * The file's number is the seed of its checksums. A reused file still has old records behind the new ones,
+ * The file's number is the seed of its checksums. A reused file still has old records after the new ones,
  * even at valid positions, but their checksums have another seed. The record header has its own checksum, so
- * that a length is verified before it is used, and other bytes are told from a record by their first ones.
+ * that a length is verified before it is used, and so that a reader can reject bytes that are no record
+ * without reading a payload.
  */
 import { assert } from "../../lib/assert.ts";
 import { xxh32Of, xxh64 } from "../../lib/hash.ts";
@@ -20,14 +22,14 @@ import { readBigU64, readU32, readU64, writeBigU64, writeU32, writeU64 } from ".
 export const RECORD_LOG_VERSION = 2;
 export const LOG_HEADER_BYTES = 40;
 export const RECORD_HEADER_BYTES = 25;
-/** Positions are u32s. */
+/** The maximum size of a log file, because a record stores its position as a u32. */
 export const LOG_FILE_BYTES_MAX = 0xffff_ffff;
 
 const CHECKSUM = 0;
 const CHECKED_FROM = 8;
 const HEADER_CHECKSUM = 8;
 const LENGTH = 12;
-/** The places of `position` and `durable` in a record. */
+/** The offsets of the fields `position` and `durable` in a record's header. */
 export const RECORD_POSITION = 16;
 export const RECORD_DURABLE = 20;
 const TYPE = 24;
@@ -43,7 +45,7 @@ export function recordSalt(number: number): RecordSalt {
   return { seed64: BigInt(number), seed32: (number ^ Math.floor(number / 0x1_0000_0000)) >>> 0 };
 }
 
-/** Encodes the file header. The meaning of `mark` depends on the kind of log. Owned by the caller. */
+/** Encodes the file header into a new array. The meaning of `mark` depends on the kind of log. */
 export function encodeLogHeader(magic: string, number: number, mark: number): Uint8Array {
   assert(magic.length === 8, `magic ${magic} is not 8 bytes long`);
   const bytes = new Uint8Array(LOG_HEADER_BYTES);
@@ -60,7 +62,7 @@ export function isWholeLogHeader(bytes: Uint8Array): boolean {
   return bytes.length >= LOG_HEADER_BYTES && readBigU64(bytes, 32) === xxh64(bytes.subarray(0, 32));
 }
 
-/** Returns the mark of a complete header, or what is wrong with it and where. */
+/** Checks a complete header. Returns its `mark` field if it is valid, or else the fault and its offset. */
 export function checkLogHeader(
   bytes: Uint8Array,
   magic: string,
@@ -105,7 +107,7 @@ function headerChecksum(bytes: Uint8Array, start: number, salt: RecordSalt): num
   return xxh32Of(bytes, start + LENGTH, start + RECORD_HEADER_BYTES, salt.seed32);
 }
 
-/** What is wrong with the record header at `start`; `undefined` if it is valid. */
+/** Describes what is wrong with the record header at `start`, or returns `undefined` if it is valid. */
 export function faultOfRecordHeader(
   bytes: Uint8Array,
   start: number,
@@ -121,7 +123,10 @@ export function faultOfRecordHeader(
   return says === position ? undefined : `the record belongs to offset ${says}`;
 }
 
-/** What is wrong with the record `bytes[start, end)`, whose header is valid; `undefined` if nothing is. */
+/**
+ * Verifies the checksum of the record `bytes[start, end)`, whose header is valid. Returns a description of
+ * the mismatch, or `undefined` if there is none.
+ */
 export function faultOfRecord(
   bytes: Uint8Array,
   start: number,

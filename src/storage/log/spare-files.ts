@@ -1,9 +1,9 @@
 /**
  * Spare files: log files that are allocated ahead, or reused. Syncing an overwritten file takes about two
- * thirds of the time of a growing one, because the file system has no metadata to write. A spare is an old
- * log file, or is filled with zeros in the background.
+ * thirds as long as syncing a growing one, because the file system has no metadata to write. A spare is
+ * either an old log file, or a new file that is filled with zeros in the background.
  *
- * The content of a spare is meaningless. The next process removes all spares, because after a crash a spare's
+ * The content of a spare is meaningless. All spares are removed at startup, because after a crash a spare's
  * name may belong to a file that has become part of the log.
  */
 import type { Env, FileSystem } from "../../env/env.ts";
@@ -20,8 +20,8 @@ export interface AllocateArgument {
 }
 
 /**
- * Makes `path` a durable file of `bytes` zeros, in slices that leave the disk to others in between. If that
- * fails, the file is removed: the log itself needs the last free space.
+ * Creates a durable file of `bytes` zeros at `path`, and pauses between writes so that other work can use the
+ * disk. On failure the file is removed, because the log itself needs the remaining space.
  */
 export async function allocateFile(
   fs: FileSystem,
@@ -47,7 +47,7 @@ export async function allocateFile(
 }
 
 export interface SpareOptions {
-  /** Length of a new spare, in bytes. A file shorter than half of this is not kept. */
+  /** The size of a new spare. An old log file of less than half this size is not kept as a spare. */
   readonly fileBytes: number;
   /** Maximum number of spares. */
   readonly max: number;
@@ -56,8 +56,8 @@ export interface SpareOptions {
 const NAME = new RegExp(`^spare-\\d+\\${TEMPORARY_SUFFIX}$`);
 
 /**
- * A temporary name for a file that will replace another one. The next start removes it if the process ends
- * before.
+ * Returns a temporary path for a file that will replace another one. If the process ends before the file is
+ * renamed, `removeSpares` removes it at the next startup.
  */
 export function unfinishedPath(directory: string): string {
   return `${directory}/spare-0${TEMPORARY_SUFFIX}`;
@@ -75,7 +75,7 @@ export class SpareFiles {
   readonly #ready: { readonly path: string; readonly bytes: number }[] = [];
   #making: Promise<void> | undefined;
   #nextName = 1;
-  /** The log file after which a spare could not be made. */
+  /** The number of the log file that was current when creating a spare last failed. */
   #failedFor: number | undefined;
 
   /** Call `removeSpares` first. */
@@ -95,8 +95,8 @@ export class SpareFiles {
   }
 
   /**
-   * Makes a spare in the background, if there is none. `part` is the current log file. The log works without
-   * spares, so a failure is ignored until the next log file.
+   * Creates a spare in the background, if there is none. `part` is the number of the current log file. The
+   * log works without spares, so a failure is ignored, and the next attempt waits for the next log file.
    */
   want(part: number): void {
     const { fileBytes: bytes, max } = this.#options;
@@ -115,8 +115,8 @@ export class SpareFiles {
   }
 
   /**
-   * Takes over the file at `path`, which has `bytes` bytes, or removes it. If the removal fails, the next
-   * start does it.
+   * Keeps the old log file at `path` as a spare, or removes it if it is too small or there are enough spares.
+   * If the removal fails, the file is removed at the next startup.
    */
   offer(path: string, bytes: number): void {
     const count = this.#ready.length + (this.#making === undefined ? 0 : 1);
@@ -125,14 +125,14 @@ export class SpareFiles {
   }
 
   /**
-   * Takes a spare file; the caller renames it. `undefined` if there is none. Sync the directory before
-   * writing to the file: only then is its old name surely gone.
+   * Returns the path of a spare, or `undefined` if there is none. The caller must rename the file and sync
+   * the directory before writing, because only the sync guarantees that the spare's name is gone.
    */
   take(): string | undefined {
     return this.#ready.pop()?.path;
   }
 
-  /** Removes all spares, because their space is needed. If a removal fails, the next start does it. */
+  /** Removes all spares to free their space. A file that cannot be removed is removed at the next startup. */
   drop(): void {
     for (let spare = this.#ready.pop(); spare !== undefined; spare = this.#ready.pop())
       removeQuietly(this.#env.fs, spare.path);

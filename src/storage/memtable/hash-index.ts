@@ -11,9 +11,9 @@ const KEY_LENGTH = 3;
  * Finds the newest entry of a key: a hash table with open addressing. The slot is chosen by the upper bits of
  * the hash, so growing reads the old slots and writes the new ones sequentially. The table never shrinks.
  *
- * A slot says where the key is, so a lookup of the newest entry does not read the node. In a large memtable
- * each place that a lookup reads is a miss of the processor's cache, 100 to 200 ns, and one has to wait for
- * the other.
+ * A slot says where the key is, so a lookup of the newest entry does not read the node. This matters in a
+ * large memtable, where each memory access misses the CPU cache and takes 100 to 200 ns. The misses add up,
+ * because each address depends on the previous read.
  */
 export class HashIndex {
   /**
@@ -23,7 +23,7 @@ export class HashIndex {
   #shift = 32 - Math.log2(SLOTS_MIN);
   #used = 0;
 
-  /** Estimated memory of the keys in bytes: about two slots each. */
+  /** The estimated memory of the index in bytes, at about two slots per key. */
   get byteLength(): number {
     return this.#used * 2 * SLOT_INTS * 4;
   }
@@ -35,8 +35,8 @@ export class HashIndex {
   }
 
   /**
-   * The position of the slot that holds `key[start, end)`, whose hash is `hash`, or of the free slot for it.
-   * The keys in the index are in `arena`.
+   * Returns the position of the slot that holds `key[start, end)`, or of the free slot where that key
+   * belongs. `hash` is the key's hash. `arena` holds the bytes of the indexed keys.
    */
   slotOf(arena: Uint8Array, key: Uint8Array, start: number, end: number, hash: number): number {
     const slots = this.#slots;
@@ -58,12 +58,12 @@ export class HashIndex {
     }
   }
 
-  /** The node in a slot, or 0. */
+  /** Returns the node in a slot, or 0 if the slot is empty. */
   nodeIn(slot: number): number {
     return this.#slots[slot + NODE]!;
   }
 
-  /** Where the key of the newest entry is in the arena. */
+  /** Returns the offset of the slot's key in the arena. */
   keyOffsetIn(slot: number): number {
     return this.#slots[slot + KEY_OFFSET]!;
   }

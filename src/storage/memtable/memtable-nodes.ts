@@ -3,18 +3,23 @@ import { readU64 } from "../encoding.ts";
 import type { Entry } from "../entry.ts";
 import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
 
-/** Integers per node: half a cache line. A node is identified by its first index; 0 means none. */
+/**
+ * The number of integers per node, which fill half a cache line. A node is identified by the index of its
+ * first integer, and 0 means no node.
+ */
 export const NODE_INTS = 8;
-/** Offset of the key in the arena. The operation's header is in front of it, its value behind it. */
+/** The offset of the key in the arena. The operation's header precedes the key, and the value follows it. */
 export const KEY_OFFSET = 0;
 export const KEY_LENGTH = 1;
-/** -1: a tombstone. */
+/** The length of the value with its attributes, or -1 for a tombstone. */
 export const VALUE_LENGTH = 2;
 export const SEQUENCE_LOW = 3;
 export const SEQUENCE_HIGH = 4;
 /** The node of the key's previous version. */
 export const OLDER = 5;
-/** For the skip list: the next node, and the position of the upper levels' links. */
+/**
+ * The skip list's fields: the next node in sorted order, and the position of this node's upper-level links.
+ */
 export const NEXT = 6;
 export const TOWER = 7;
 
@@ -22,8 +27,8 @@ const TWO_32 = 0x1_0000_0000;
 
 /**
  * The two arrays of a memtable: the arena with the bytes of operations, and the nodes, which say where keys
- * and values are. Both are in shared memory. They are replaced when they grow, so do not keep a reference
- * over an insertion.
+ * and values are. Both are in shared memory. An array is replaced when it grows, so do not keep a reference
+ * to it across an insertion.
  */
 export class MemtableNodes {
   nodes: Int32Array;
@@ -82,7 +87,7 @@ export class MemtableNodes {
     return this.sequence(a) > this.sequence(b);
   }
 
-  /** The time from which the node's value is gone; 0: never. */
+  /** Returns the time from which the engine hides the node's value, or 0 for never. */
   expiresAt(node: number): number {
     const { nodes, arena } = this;
     const keyStart = nodes[node + KEY_OFFSET]!;

@@ -12,9 +12,9 @@
  * thread sorts all of them once.
  *
  * **Range tombstones** are few and kept apart, in sets of fragments (`fragmented-tombstones.ts`). Each set is
- * at least twice as large as the next; a new tombstone is a set of one, merged with the last sets until that
- * is true again. So an insertion is cheap, a lookup searches few sets, and a set that a reader has never
- * changes.
+ * at least twice as large as the next. A new tombstone starts as a set of one, and is merged with the
+ * smallest sets until that rule holds again. So an insertion is cheap, and a lookup searches few sets. A
+ * merge creates a new set, so the sets that a reader holds never change.
  *
  * **Not here.** The memtable is not durable: the log is. It does not limit its own size (`sealIfFull` of the
  * engine does), and only one thread writes to it.
@@ -47,12 +47,12 @@ import { sortedNodes } from "./node-sort.ts";
 import { SkipList } from "./skip-list.ts";
 
 const TWO_32 = 0x1_0000_0000;
-/** Offsets are signed 32-bit integers. */
+/** The maximum size of the arena, because nodes store offsets as signed 32-bit integers. */
 export const ARENA_BYTES_MAX = 0x7fff_ffff;
-/** Estimated bytes of a range tombstone besides its operation: copies of its keys, and its fragments. */
+/** The estimated memory of a range tombstone outside the arena: copies of its keys, and its fragments. */
 const RANGE_TOMBSTONE_BYTES = 256;
 const NO_SETS: readonly FragmentedTombstones[] = [];
-/** After this many newer versions of a key, a search uses the skip list instead of the chain of versions. */
+/** The maximum number of a key's versions that a read follows one by one before it uses the skip list. */
 const VERSIONS_WALKED = 16;
 const ESTIMATE_SAMPLES_MAX = 1024;
 const OFFERED_SAMPLES_MAX = 256;
@@ -70,8 +70,8 @@ export interface SharedMemtable {
 type TombstoneFields = Pick<FragmentedTombstones, "starts" | "ends" | "sequences">;
 
 /**
- * The memory of a memtable without its entries. Another memtable can reuse it when nothing reads this one any
- * more.
+ * The memory of a memtable without its entries. A new memtable can reuse the memory once the old memtable has
+ * no readers.
  */
 export interface MemtableMemory {
   readonly data: MemtableNodes;
@@ -88,13 +88,16 @@ export class Memtable {
   #latestExpiry = 0;
   readonly #newest: HashIndex;
   readonly #list: SkipList;
-  /** The sorted nodes, for a thread that only reads. The owner uses the skip list. */
+  /**
+   * The sorted nodes of a view made by `attach`. The thread that writes the memtable uses the skip list
+   * instead.
+   */
   #sorted: NodeOrder | undefined;
 
   /**
-   * `capacityBytes`: the initial size of the arena. Growing it later copies everything, while a generous size
-   * costs little, because the operating system allocates memory only as it is used. `memory`: reused from
-   * another memtable with the same capacity.
+   * `capacityBytes` is the initial size of the arena. Growing the arena copies everything, while a generous
+   * size costs little, because the operating system allocates memory only as it is used. `memory` may come
+   * from an old memtable with the same capacity.
    */
   constructor(capacityBytes: number, memory = newMemory(capacityBytes)) {
     this.#data = memory.data;
@@ -130,12 +133,12 @@ export class Memtable {
     };
   }
 
-  /** For reuse by another memtable when this one is no longer used. */
+  /** The memory that a new memtable can reuse once this memtable has no readers. */
   get memory(): MemtableMemory {
     return { data: this.#data, newest: this.#newest };
   }
 
-  /** Number of entries, overwritten ones included, range tombstones not. */
+  /** The number of entries, including the old versions that were kept. Range tombstones do not count. */
   get count(): number {
     return this.#count;
   }
@@ -144,7 +147,9 @@ export class Memtable {
     return this.#count === 0 && this.#rangeTombstones.length === 0;
   }
 
-  /** The range tombstones, in immutable sets. The next range tombstone replaces the list. */
+  /**
+   * The range tombstones, in immutable sets. A new range tombstone replaces the array instead of changing it.
+   */
   get rangeTombstones(): readonly FragmentedTombstones[] {
     return this.#rangeTombstones;
   }
@@ -163,8 +168,8 @@ export class Memtable {
   /**
    * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on.
    * The bytes are copied. `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at,
-   * or -1 if there is none. No reader can see an overwritten version above that number, so the new version
-   * reuses its node.
+   * or -1 if there is none. If a key's previous version is newer than `keepUpTo`, no reader needs it, so the
+   * new version reuses its node.
    */
   insert(
     bytes: Uint8Array,
@@ -212,10 +217,10 @@ export class Memtable {
   }
 
   /**
-   * The value of `key` at `sequence` and the time `now`; `null` if it is deleted or expired, `undefined` if
-   * the memtable has nothing for the key. A view of the arena, valid until another memtable reuses the
-   * memory. `hash`: the XXH32 of the key, which a reader of several memtables computes once. `attributes`
-   * receives those of the value.
+   * Returns the value of `key` at `sequence` and the time `now`. Returns `null` if the key is deleted or has
+   * expired, and `undefined` if the memtable has nothing for the key. The value is a view of the arena, valid
+   * until another memtable reuses the memory. Its attributes are copied into `attributes`. `hash` is the
+   * XXH32 of the key, which a reader of several memtables computes once.
    */
   get(
     key: Uint8Array,
@@ -250,8 +255,8 @@ export class Memtable {
   }
 
   /**
-   * For `trace`: the newest entry of `key`, and the sequence number of the newest range tombstone over it (0:
-   * none).
+   * Returns the newest entry of `key`, and the sequence number of the newest range tombstone over the key (0
+   * if there is none). Used by `Engine.trace`.
    */
   newest(key: Uint8Array): { readonly entry: Entry | undefined; readonly coveringSequence: number } {
     const coveringSequence = this.newestCovering(key, SEQUENCE_MAX);
@@ -264,8 +269,8 @@ export class Memtable {
   }
 
   /**
-   * The sequence number of the newest range tombstone over `key` that is not above `sequence`; 0 if there is
-   * none.
+   * Returns the sequence number of the newest range tombstone that covers `key` and is visible at `sequence`,
+   * or 0 if there is none.
    */
   newestCovering(key: Uint8Array, sequence: number): number {
     let newest = 0;
@@ -276,7 +281,7 @@ export class Memtable {
     return newest;
   }
 
-  /** Whether there are deletions, or values that have all expired at `now`. */
+  /** Whether the memtable has deletions, or has expiring values that have all expired at `now`. */
   mayHaveGarbage(now: number): boolean {
     return (
       this.#deletions > 0 ||
@@ -286,8 +291,8 @@ export class Memtable {
   }
 
   /**
-   * Examines about `most` entries, evenly spread over the memtable, and returns the keys of those that are
-   * deletions or have expired at `now`. Owned by the caller.
+   * Examines about `most` evenly spread entries. Returns copies of the keys whose entries are deletions or
+   * have expired at `now`.
    */
   sampleGarbage(most: number, now: number): { readonly keys: Uint8Array[]; readonly examined: number } {
     const data = this.#data;
@@ -308,15 +313,16 @@ export class Memtable {
   }
 
   /**
-   * Adds a sample of the entries in [gte, lt) to `sum`, without those below `coveringSequence`. It needs no
-   * sorted order.
+   * Estimates the entries in [gte, lt) from a sample, and adds the result to `sum`. Entries older than
+   * `coveringSequence` count as deleted. The memtable need not be sorted.
    */
   estimate(gte: Uint8Array, lt: Uint8Array, coveringSequence: number, sum: RangeEstimate): void {
     const samples = Math.min(this.#count, ESTIMATE_SAMPLES_MAX);
     const weight = this.#count / samples;
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
-      // An even stride could miss a regular pattern, such as keys that alternate with their rows of an index.
+      // Vary the stride. A fixed one could hit only one kind of entry, for example if keys alternate with
+      // their index rows.
       const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
       this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
       const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
@@ -324,7 +330,7 @@ export class Memtable {
     }
   }
 
-  /** The memtable's part of `Engine.randomKey`. */
+  /** Enters a sample of the keys in [gte, lt) into the `lottery` of `Engine.randomKey`, weighted by size. */
   offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
     const entry = new Entry();
@@ -338,8 +344,8 @@ export class Memtable {
   }
 
   /**
-   * Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether
-   * none are left.
+   * Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether all
+   * entries are sorted now.
    */
   sortSome(countMax: number): boolean {
     this.#list.update(Math.min(this.#count, this.#list.linked + countMax));
@@ -353,7 +359,10 @@ export class Memtable {
     return new NodeCursor(this.#data, this.#list);
   }
 
-  /** The newest version of `key` that is not above `sequence`, or 0. `newest` is a version above it. */
+  /**
+   * Returns the node of the newest version of `key` that is visible at `sequence`, or 0 if there is none. The
+   * search starts at the node `newest`, which is too new.
+   */
   #olderVersion(newest: number, key: Uint8Array, sequence: number): number {
     const data = this.#data;
     let node = newest;
@@ -368,8 +377,8 @@ export class Memtable {
   }
 
   #deleteRange(start: Uint8Array, end: Uint8Array, sequence: number, keepUpTo: number): void {
-    // As with entries: a tombstone is dropped if every reader that sees it also sees the newer one over the
-    // same keys.
+    // If two range tombstones cover the same keys, keep the older one only if a snapshot or an iterator may
+    // still read it.
     const stillRead = (older: number): boolean => older <= keepUpTo;
     const sets = this.#rangeTombstones.slice();
     let set = new FragmentedTombstones([start], [end], [[sequence]]);

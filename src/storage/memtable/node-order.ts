@@ -2,7 +2,10 @@ import { Entry } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import { KEY_OFFSET, type MemtableNodes } from "./memtable-nodes.ts";
 
-/** The nodes of a memtable in sorted order. A place is a number; 0 is none. */
+/**
+ * The nodes of a memtable in sorted order. A place is a number that identifies a position in this order, and
+ * 0 means no position.
+ */
 export interface NodeOrder {
   first(): number;
   last(): number;
@@ -20,7 +23,7 @@ export class SortedNodes implements NodeOrder {
   readonly #source: MemtableNodes;
   readonly #list: Int32Array;
 
-  /** `list`: all nodes, sorted. */
+  /** `list` holds all nodes in sorted order. */
   constructor(source: MemtableNodes, list: Int32Array) {
     this.#source = source;
     this.#list = list;
@@ -70,7 +73,7 @@ export class NodeCursor implements Cursor {
   valid = false;
   readonly entry = new Entry();
   #place = 0;
-  /** Without a use of what was read, the compiler would leave out the reading. */
+  /** Stores what `#touchNext` reads. If the result were unused, the compiler would remove those reads. */
   #touched = 0;
   readonly #source: MemtableNodes;
   readonly #order: NodeOrder;
@@ -100,10 +103,10 @@ export class NodeCursor implements Cursor {
     this.#to(this.#order.previous(this.#place));
   }
   /**
-   * Entries that are neighbours in order are scattered over the memory, and reading one waits for two misses
-   * of the processor's cache: its node, then its bytes. So this touches the bytes of the next entry, whose
-   * node the last call has touched, and the node behind it. The processor fetches them while the caller works
-   * on this entry. A scan of a store of which half is in the memtable takes a fifth less time.
+   * Prefetches the next entries into the CPU cache. Neighbors in key order are scattered in memory, so
+   * reading an entry costs two cache misses: first its node, then its bytes. This method touches the bytes of
+   * the next entry and the node of the entry after that. The CPU loads both while the caller works on the
+   * current entry. A scan takes a fifth less time if half of the store is in the memtable.
    */
   #touchNext(): void {
     const order = this.#order;

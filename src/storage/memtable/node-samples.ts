@@ -5,10 +5,10 @@ import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes } from "./memtable-nodes.ts"
 const SAMPLE_EVERY = 4;
 
 /**
- * Starting points for a search in the skip list: a sorted sample of its nodes, with four bytes of each key,
- * behind the prefix that all keys share. The sample takes some hundred kilobytes. In the skip list, every
- * step reads two places in tens of megabytes. Nodes that are added later are not sampled; searches stay
- * correct without them.
+ * Starting points for a search in the skip list: a sorted sample of its nodes. For each sample, the four key
+ * bytes after the prefix that all samples share are stored. These arrays take a few hundred kilobytes, so
+ * they are faster to search than the skip list, where each hop reads two addresses in tens of megabytes.
+ * Nodes that are added later are not sampled, and searches stay correct without them.
  */
 export class NodeSamples {
   #nodes = new Int32Array(0);
@@ -42,7 +42,10 @@ export class NodeSamples {
     }
   }
 
-  /** The last sample whose first bytes sort before those of `key[start, end)`, or 0. */
+  /**
+   * Returns the last sampled node whose four stored bytes sort before the same bytes of `key[start, end)`.
+   * Returns 0 if there is none, or if the key lacks the shared prefix.
+   */
   before(key: Uint8Array, start: number, end: number): number {
     const prefix = this.#prefix;
     const rest = start + prefix.length;

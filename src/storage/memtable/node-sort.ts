@@ -5,7 +5,7 @@
  */
 import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes, NODE_INTS } from "./memtable-nodes.ts";
 
-/** Up to this many nodes are sorted by insertion. */
+/** Lists of up to this many nodes use insertion sort. */
 const FEW = 12;
 /** Number of keys sampled to guess the shared prefix. */
 const SAMPLES = 64;
@@ -26,7 +26,7 @@ class NodeSort {
   /** `#numbers` as low and high halves, in the byte order of all machines that Bun supports. */
   readonly #halves: Uint32Array;
   readonly #copy: Int32Array;
-  /** Whether a key ends where the packed bytes begin. */
+  /** Whether the last `#pack` found a key that consists of the shared prefix only. */
   #isAnyEnding = false;
 
   constructor(source: MemtableNodes, list: Int32Array) {
@@ -37,7 +37,9 @@ class NodeSort {
     this.#copy = new Int32Array(list.length);
   }
 
-  /** Sorts `list[start, end)`, which is in insertion order. Its keys share at least `known` bytes. */
+  /**
+   * Sorts `list[start, end)`, which is in insertion order. Its keys share a prefix of at least `known` bytes.
+   */
   sort(start: number, end: number, known: number): void {
     let from = start;
     let shared = known;
@@ -48,7 +50,8 @@ class NodeSort {
       }
       shared = this.#pack(from, end, shared);
       if (!this.#isAnyEnding) break;
-      // Keys that end there are equal, and sort before all others.
+      // Keys that consist of the shared prefix only are equal, and sort before all others. Reversing their
+      // insertion order puts the newest version first.
       const longer = this.#endingFirst(from, end, shared);
       this.#list.subarray(from, longer).reverse();
       from = longer;
@@ -57,9 +60,9 @@ class NodeSort {
   }
 
   /**
-   * Packs the bytes behind the shared prefix of `list[start, end)`, and returns the prefix's length, which is
-   * at least `known`. What a few samples share, all keys are likely to share; so the keys, which are
-   * scattered in memory, are usually read only once.
+   * For each key of `list[start, end)`, packs the bytes after the shared prefix into `#numbers`. Returns the
+   * length of the prefix, which is at least `known`. The length is first guessed from a few samples. The
+   * guess is usually right, so the keys, which are scattered in memory, are read only once.
    */
   #pack(start: number, end: number, known: number): number {
     const step = Math.max(1, Math.floor((end - start) / SAMPLES));
@@ -70,7 +73,10 @@ class NodeSort {
     return shared;
   }
 
-  /** Packs the bytes behind the first `shared` ones. Returns false if not all keys share these. */
+  /**
+   * Packs the bytes that follow the first `shared` bytes of each key. Returns `false` if the keys do not all
+   * have the same first `shared` bytes.
+   */
   #tryPack(start: number, end: number, known: number, shared: number): boolean {
     const { nodes, arena } = this.#source;
     const list = this.#list;
@@ -107,7 +113,9 @@ class NodeSort {
     return true;
   }
 
-  /** Sorts by the packed bytes, of which the first differs, then by the bytes behind them. */
+  /**
+   * Sorts `list[start, end)` by the packed bytes, and then sorts each run of ties by the rest of the keys.
+   */
   #sortPacked(start: number, end: number, shared: number): void {
     const list = this.#list;
     const count = end - start;
@@ -117,7 +125,8 @@ class NodeSort {
     const copy = this.#copy;
     for (let i = start; i < end; i++) copy[i] = list[i]!;
     for (let i = 0; i < count; i++) list[start + i] = copy[start + (halves[2 * i]! & mask)]!;
-    // Sorting a group overwrites the packed bytes of its keys, but not those of later groups.
+    // Sort each run of keys with equal packed bytes. The recursive call overwrites the packed bytes of that
+    // run only, so later runs are unaffected.
     let group = 0;
     for (let i = 1; i <= count; i++) {
       if (
@@ -167,12 +176,12 @@ class NodeSort {
   }
 }
 
-/** The bits of a packed number that hold the position, for `count` nodes. */
+/** Returns the mask for the low bits of a packed number, which hold the node's index among `count` nodes. */
 function indexMask(count: number): number {
   return 2 ** Math.ceil(Math.log2(count)) - 1;
 }
 
-/** Sorts by insertion. */
+/** Insertion sort of `list[start, end)`, whose keys have the first `shared` bytes in common. */
 function sortFew(source: MemtableNodes, list: Int32Array, start: number, end: number, shared: number): void {
   for (let i = start + 1; i < end; i++) {
     const node = list[i]!;

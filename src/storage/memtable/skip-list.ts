@@ -2,9 +2,9 @@
  * A skip list over a memtable's nodes (Pugh, "Skip Lists: A Probabilistic Alternative to Balanced Trees",
  * 1990), for scans. New nodes are linked only when a scan needs them.
  *
- * While a store is only written to, nothing is ever linked: finding the place of each entry used to be most
- * of the cost of a write, since entries are scattered over the memory. New nodes are sorted first, and then
- * linked one after the other, each starting at the place of the one before. That visits far fewer nodes.
+ * A write does not link its node. Entries are scattered in memory, so the search for the node's position
+ * would be most of the cost of the write. A scan sorts the new nodes first, and then links them in order.
+ * Each search starts at the previous node, and so visits far fewer nodes than a search from the head.
  */
 import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes, NEXT, NODE_INTS, TOWER } from "./memtable-nodes.ts";
 import type { NodeOrder } from "./node-order.ts";
@@ -12,14 +12,17 @@ import { NodeSamples } from "./node-samples.ts";
 import { sortedNodes } from "./node-sort.ts";
 
 const HEIGHT_MAX = 12;
-/** The head is node 0, whose tower comes first. 0 also marks the end of every level. */
+/**
+ * The head is node 0. Its tower (its links above level 0) comes first in `#towers`. A link of 0 marks the end
+ * of a level.
+ */
 const HEAD = 0;
 const FIRST_TOWER = HEIGHT_MAX - 1;
-/** If the new nodes are more than this part of the linked ones, the whole list is rebuilt. */
+/** If the number of new nodes exceeds this fraction of the linked nodes, the whole list is rebuilt. */
 const REBUILD_FROM = 1 / 4;
 /**
- * After this many steps from a sample, many nodes must have been added behind it, and a search from the head
- * is faster.
+ * The maximum number of links that a search follows from a sampled node. If more are needed, many nodes were
+ * added after the sample, and a search from the head is faster.
  */
 const STEPS_FROM_SAMPLE = 24;
 
@@ -33,12 +36,12 @@ export class SkipList implements NodeOrder {
   #linked = 0;
   readonly #samples = new NodeSamples();
   #random = 0x2545f491;
-  /** For each level, the last node before the place that was searched last. */
+  /** For each level, the last node before the position that the latest search has found. */
   readonly #before = new Int32Array(HEIGHT_MAX);
 
   constructor(source: MemtableNodes) {
     this.#source = source;
-    // The memory may come from another memtable.
+    // Reset the head's links, because the memory may be reused from another memtable.
     source.nodes[HEAD + NEXT] = 0;
     source.nodes[HEAD + TOWER] = 0;
   }
@@ -125,7 +128,8 @@ export class SkipList implements NodeOrder {
       }
       at = HEAD;
     }
-    // The node where the search stopped on the level above, so that it is not compared again.
+    // The node at which the search stopped on the level above. It is known not to sort before the key, so it
+    // need not be compared again.
     let known = 0;
     for (let level = this.#height - 1; level >= 0; level--) {
       for (;;) {
@@ -158,7 +162,7 @@ export class SkipList implements NodeOrder {
     this.#link(last[0]!, 0, 0);
   }
 
-  /** Inserts more nodes, sorted, into the list. */
+  /** Inserts the nodes of `list`, which is sorted, among the linked nodes. */
   #linkAmong(list: Int32Array): void {
     const before = this.#before;
     const top = this.#height - 1;
@@ -177,7 +181,10 @@ export class SkipList implements NodeOrder {
     }
   }
 
-  /** Finds the place of a node that sorts behind the last one: first up the levels, then down. */
+  /**
+   * Advances `#before` to the position of `node`, which sorts after the node that was linked last. The search
+   * climbs the levels as long as they skip ahead, and then descends.
+   */
   #searchOnwards(node: number): void {
     const before = this.#before;
     let level = 0;
@@ -190,7 +197,10 @@ export class SkipList implements NodeOrder {
     if (level > 0) this.#search(node, at, level - 1);
   }
 
-  /** Finds the last nodes before `node` on `level` and below. `from` sorts before it. */
+  /**
+   * Stores in `#before` the last node before `node` on `level` and on each lower level. The search starts at
+   * `from`, which must sort before `node`.
+   */
   #search(node: number, from: number, level: number): void {
     const before = this.#before;
     let at = from;

@@ -1,30 +1,33 @@
 /**
  * Fragmented range tombstones: overlapping tombstones are cut into disjoint, sorted fragments, each with the
- * sequence numbers of all tombstones that cover it. "What is the newest tombstone over this key that a reader
- * at S sees" is then one binary search. RocksDB and Pebble do the same.
+ * sequence numbers of all tombstones that cover it. One binary search then finds the newest tombstone over a
+ * key that a reader can see. RocksDB and Pebble do the same.
  *
- * A set never changes, so an iterator keeps the one that it started with. `mergeTombstones` combines sets. It
- * drops sequence numbers that no reader can tell from newer ones; otherwise n nested ranges would have n² of
- * them.
+ * A set never changes, so an iterator keeps the one that it started with. `mergeTombstones` combines sets.
+ * Within a fragment, it drops each older sequence number that no snapshot needs. Otherwise n nested ranges
+ * would store n² sequence numbers.
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import { compareRanges } from "../entry.ts";
 import type { RangeTombstone } from "./range-tombstone.ts";
 
 /**
- * Whether a snapshot reads at a sequence number from `older` up to, but not including, `newer`. Only then
- * does the older of two tombstones over the same keys matter.
+ * Whether a snapshot reads at a sequence number from `older` up to, but not including, `newer`. If not, the
+ * older of two tombstones over the same keys can be dropped.
  */
 export type StillRead = (older: number, newer: number) => boolean;
 
-/** Every sequence number may be read at. */
+/** Assumes a snapshot at every sequence number, so that no tombstone is dropped. */
 export const READ_EVERYWHERE: StillRead = () => true;
 
 export class FragmentedTombstones {
-  /** Fragment i covers `starts[i]` up to, but not including, `ends[i]`. Ascending, disjoint, none empty. */
+  /**
+   * Fragment i covers `starts[i]` up to, but not including, `ends[i]`. The fragments are sorted, disjoint and
+   * not empty.
+   */
   readonly starts: readonly Uint8Array[];
   readonly ends: readonly Uint8Array[];
-  /** The sequence numbers of fragment i, highest first, at least one. */
+  /** For each fragment, the sequence numbers of its tombstones, highest first. No list is empty. */
   readonly sequences: readonly (readonly number[])[];
 
   constructor(
@@ -50,7 +53,9 @@ export class FragmentedTombstones {
     return this.starts.length;
   }
 
-  /** The index of the first fragment that ends behind `key[start, end)`; `count` if there is none. */
+  /**
+   * Returns the index of the first fragment that ends after `key[start, end)`, or `count` if there is none.
+   */
   indexOf(key: Uint8Array, start: number, end: number): number {
     const { ends } = this;
     let low = 0;
@@ -65,8 +70,8 @@ export class FragmentedTombstones {
   }
 
   /**
-   * The sequence number of the newest tombstone over `key[start, end)` that is not above `sequence`; 0 if
-   * there is none.
+   * Returns the sequence number of the newest tombstone that covers `key[start, end)` and is visible at
+   * `sequence`, or 0 if there is none.
    */
   newestOver(key: Uint8Array, start: number, end: number, sequence: number): number {
     const index = this.indexOf(key, start, end);
@@ -84,7 +89,7 @@ export class FragmentedTombstones {
 
 export const NO_TOMBSTONES = new FragmentedTombstones([], [], []);
 
-/** Merges `sets` into one, without the sequence numbers that no reader can tell from newer ones. */
+/** Merges `sets` into one. Where tombstones overlap, an older one is kept only if `stillRead` requires it. */
 export function mergeTombstones(
   sets: readonly FragmentedTombstones[],
   stillRead: StillRead,
@@ -109,7 +114,7 @@ function mergeTwo(
   const out = new Fragments();
   let i = 0;
   let j = 0;
-  // Where the rest of each current fragment begins; `undefined` behind the last one.
+  // The start of the unmerged part of each set's current fragment, or `undefined` once the set is exhausted.
   let aStart = a.starts[0];
   let bStart = b.starts[0];
   while (aStart !== undefined && bStart !== undefined) {

@@ -22,7 +22,7 @@ export class BlockBuilder {
   #count = 0;
   #last = new Uint8Array(256);
   #lastLength = 0;
-  /** The bitwise OR of the kinds of all entries. */
+  /** The bitwise OR of the kind bytes (`attributes.ts`) of all entries. */
   #kinds = 0;
 
   constructor(restartInterval: number) {
@@ -38,12 +38,12 @@ export class BlockBuilder {
     return isExtended(this.#kinds);
   }
 
-  /** Length of the finished block in bytes. */
+  /** The length in bytes that the block would have if it were finished now. */
   get byteLength(): number {
     return this.#out.length + this.#restarts.length * 4 + 4;
   }
 
-  /** The last key that was added, even to a finished block. Borrowed until the next `add`. */
+  /** The last key that was added, which `finish` does not clear. Borrowed until the next `add`. */
   get lastKey(): Uint8Array {
     return this.#last.subarray(0, this.#lastLength);
   }

@@ -79,8 +79,8 @@ function lineOf(hash: number, lines: number): number {
 }
 
 /**
- * The top 9 bits are the key's first bit position in its line. Multiplying by 2^32 / golden ratio gives the
- * next one.
+ * Scrambles the hash. The top 9 bits of the result select the key's first bit in its line. Each further probe
+ * multiplies the result by 2^32 / golden ratio, and again takes the top 9 bits.
  */
 function firstBits(hash: number): number {
   return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);

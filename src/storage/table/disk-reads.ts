@@ -1,10 +1,10 @@
 /**
  * Reads of tables that do not block the event loop. `docs/internals/decisions/large-data.md` has the reasons.
  *
- * A read that may not wait and misses the page cache fails, but the kernel has then started to fetch the
- * bytes. So many fetches are in flight without a thread for each. The kernel does not report their end. One
- * asynchronous read therefore waits for the oldest, and then the others are probed. That takes one thread of
- * Bun's pool, and leaves the others to the syncs.
+ * A non-blocking read fails if it misses the page cache, but it makes the kernel start to fetch the bytes. In
+ * this way, many fetches can be in flight without a thread for each. The kernel does not report when a fetch
+ * ends. So one asynchronous read waits for the oldest fetch, and then the other fetches are probed with
+ * non-blocking reads. This takes only one thread of Bun's pool, and leaves the rest for syncs.
  *
  * For example, a GET needs a block that is in no cache:
  *
@@ -18,25 +18,28 @@ import { DurationHistogram } from "../../lib/duration-histogram.ts";
 import { DiskWait, type FileRange } from "./disk-wait.ts";
 import { READ_BUFFER_BYTES } from "./read-buffer.ts";
 
-/** Thrown by a read that would wait and may not. `Engine.getEntryAtOnce` catches and returns it. */
+/**
+ * Thrown by a read that needs the disk while `mayWait` is false. `Engine.getEntryAtOnce` catches and returns
+ * it.
+ */
 export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
 
 /**
  * When the queue of the device is full, even the start of a fetch blocks. So the fetches in flight are
- * limited. A request that has one in flight already gets the lower limit, so that an MGET of many keys leaves
- * room for other requests.
+ * limited. A request that already has a fetch in flight gets the lower limit, so that an MGET of many keys
+ * leaves room for other requests.
  */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
-/** How many queued ranges are probed in one turn of the event loop. */
+/** The maximum number of queued ranges that are probed in one turn of the event loop. */
 const PROBES_MAX = 1024;
 /** The fetches in flight are probed at least this often, so that a slow one does not delay the others. */
 const PROBE_MS = 4;
 const COLD_MS = 60_000;
-/** `shouldYield` holds once the blocking reads of a turn reach either limit. */
+/** `shouldYield` becomes true once the blocking reads of a turn reach either limit. */
 const TURN_BLOCKED_MS_MAX = 2;
 const TURN_BLOCKED_READS_MAX = 8;
-/** Where the page cache cannot be asked, a read that takes this long counts as a miss. */
+/** On a system without non-blocking reads, a read that takes this long counts as a miss of the page cache. */
 const MISS_MS_MIN = 0.1;
 
 interface Fetch extends FileRange {
@@ -44,27 +47,33 @@ interface Fetch extends FileRange {
   readonly waits: DiskWait[];
 }
 
-/** All engines of a node share one. Without it, as in the embedded engine, every read waits for the disk. */
+/**
+ * All engines of a node share one instance. In an engine without one, such as the embedded engine, every read
+ * waits for the disk.
+ */
 export class DiskReads {
-  /** Cleared during a point lookup that must not wait. Iterators always wait. */
+  /**
+   * Whether a read may block. It is false during a point lookup that must not wait. Iterators always wait.
+   */
   mayWait = true;
-  /** Called after each read that has blocked the event loop. It must not read from an engine. */
+  /** Called after each read that has blocked the event loop. The callback must not read from an engine. */
   onBlocked: () => void = () => {};
   /** The time from the start of each fetch until its arrival was noticed. */
   readonly fetches = new DurationHistogram();
   /** The reads that have blocked the event loop. */
   readonly blockingReads = new DurationHistogram();
   /**
-   * The reads from files that cannot be read without waiting, whether or not the page cache had the bytes.
+   * The number of reads from files that do not support non-blocking reads, including reads that the page
+   * cache served.
    */
   unsupportedReads = 0;
-  /** The files that stay open only for a fetch; see `closeAfterWait`. */
+  /** The number of files that stay open only for a fetch; see `closeAfterWait`. */
   heldFiles = 0;
   readonly #clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly #log: Pick<Log, "info">;
-  /** By `nameOf`, oldest first. */
+  /** The fetches in flight, oldest first. The key is the `nameOf` their file range. */
   readonly #inFlight = new Map<string, Fetch>();
-  /** The waits with queued ranges, in the order in which they start their next one. */
+  /** The waits that have ranges whose fetch has not started yet. They take turns to start one fetch each. */
   readonly #backlog = new Set<DiskWait>();
   readonly #scratch = new Uint8Array(READ_BUFFER_BYTES);
   /** Collects the misses since the last `takeWait`. */
@@ -91,27 +100,32 @@ export class DiskReads {
     return count;
   }
 
-  /** Whether a read has missed the page cache lately. Precautions that cost CPU time are taken only then. */
+  /**
+   * Whether a read has recently missed the page cache. Callers spend CPU time on preparing for misses only
+   * while this is true.
+   */
   get isCold(): boolean {
     return this.#missedAtMs !== undefined && this.#clock.nowMs() - this.#missedAtMs < COLD_MS;
   }
 
   /**
-   * Whether reads have blocked this turn of the event loop for so long that work in steps, such as a scan,
-   * should end its step.
+   * Whether reads have blocked this turn of the event loop for so long that long work, such as a scan, should
+   * end its slice.
    */
   get shouldYield(): boolean {
     return this.#turnBlockedMs >= TURN_BLOCKED_MS_MAX || this.#turnBlockedReads >= TURN_BLOCKED_READS_MAX;
   }
 
   /**
-   * Like `FileHandle.read`, to the start of `target`. Throws `NOT_IN_MEMORY` if it would wait and may not.
+   * Like `FileHandle.read`, into the start of `target`. Throws `NOT_IN_MEMORY` if the read needs the disk
+   * while `mayWait` is false.
    */
   read(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
     const { cached } = handle;
     const mayStart = this.mayWait || this.#mayStart(this.#wait);
     if (mayStart && cached?.read(target, length, position)) return length;
-    // The first read of a file may have shown that it cannot be read without waiting.
+    // Check `handle.cached` again: the read above may have shown that the file does not support non-blocking
+    // reads.
     if (this.mayWait || handle.cached === undefined) return this.#block(handle, target, length, position);
     this.#wait ??= new DiskWait();
     const range = { handle, position, length };
@@ -124,19 +138,19 @@ export class DiskReads {
     throw NOT_IN_MEMORY;
   }
 
-  /** Whether a read has missed since the last `takeWait`. */
+  /** Whether a read has missed the page cache since the last `takeWait`. */
   get hasMissed(): boolean {
     return this.#wait !== undefined;
   }
 
-  /** The fetches for the misses since the last call; `undefined`: there were none. */
+  /** Returns a wait for the fetches of all misses since the last call, or `undefined` if there were none. */
   takeWait(): DiskWait | undefined {
     const wait = this.#wait;
     this.#wait = undefined;
     return wait;
   }
 
-  /** Closes a file whose last read has missed, once the fetch no longer needs it. */
+  /** Closes a file whose last read has missed the page cache, once the fetch has ended. */
   closeAfterWait(handle: FileHandle): void {
     this.heldFiles++;
     this.#wait!.whenOver(() => {
@@ -204,8 +218,8 @@ export class DiskReads {
   }
 
   /**
-   * Probes all fetches in flight, not only up to the first that is missing: if the kernel has dropped some,
-   * they start again together.
+   * Probes all fetches in flight, and then starts queued ones. Probing continues after an incomplete fetch,
+   * because a probe also restarts a fetch that the kernel has dropped.
    */
   #probe(): void {
     for (const [name, fetch] of this.#inFlight) if (this.#isInMemory(fetch)) this.#ended(name, fetch, true);
@@ -226,8 +240,8 @@ export class DiskReads {
   }
 
   /**
-   * If not, the kernel starts to fetch the range. A longer block than the scratch buffer is left to
-   * `#awaitOldest`.
+   * Whether the range is in the page cache. If it is not, this probe makes the kernel start to fetch it. A
+   * range longer than the scratch buffer counts as missing, and `#awaitOldest` fetches it.
    */
   #isInMemory({ handle, position, length }: FileRange): boolean {
     const { cached } = handle;

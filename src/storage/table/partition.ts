@@ -4,10 +4,10 @@
  *
  *     partition = index block, bloom filter, u32 length of the index block
  *
- * The index block has an entry for each data block. Its key is a separator: not below the block's last entry,
- * and below the next block's first one. Its value is u64 offset, u32 length of the block. An entry (key,
- * sequence) can only be in the first block whose separator does not sort before it. The table's top index has
- * the same form, with an entry for each partition.
+ * The index block has an entry for each data block. The entry's key is a separator, which sorts at or after
+ * the block's last entry and before the next block's first one. The entry's value is the block's u64 offset
+ * and u32 length. An entry (key, sequence) can only be in the first block whose separator does not sort
+ * before it. The table's top index has the same form, with an entry for each partition.
  */
 import { assert } from "../../lib/assert.ts";
 import { GrowingBytes, readU32, writeU32, writeU64 } from "../encoding.ts";
@@ -18,16 +18,16 @@ import { bloomBytes, bloomMayContain, LINE_BYTES, writeBloom } from "./bloom.ts"
 import { IndexBlock } from "./index-block.ts";
 import { BLOCK_POINTER_BYTES, type BlockPointer } from "./table-format.ts";
 
-/** A partition that was read and whose checksum was right. */
+/** A partition that was read from disk and has passed its checksum. */
 export class Partition {
   readonly index: IndexBlock;
   readonly #bytes: Uint8Array;
   readonly #filterStart: number;
   readonly #filterLines: number;
-  /** Kept here, so that a lookup reads a single line of the filter. */
+  /** A copy of the filter's last byte, so that a lookup reads only one cache line of the filter. */
   readonly #filterProbes: number;
 
-  /** Owns `bytes` from now on. */
+  /** Takes ownership of `bytes`. */
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
     const filterEnd = bytes.length - 4;
@@ -40,18 +40,17 @@ export class Partition {
     this.index = new IndexBlock(new Block(bytes, this.#filterStart));
   }
 
-  /** Bytes in memory. */
+  /** The partition's size in memory. */
   get byteLength(): number {
     return this.#bytes.length + this.index.headBytes;
   }
 
-  /** False: no key with this `bloomHash` is in the data blocks. */
+  /** Returns `false` if the partition's data blocks certainly have no key with this `bloomHash`. */
   mayContain(hash: number): boolean {
     return bloomMayContain(this.#bytes, this.#filterStart, this.#filterLines, this.#filterProbes, hash);
   }
 }
 
-/** Builds an index block. */
 export class IndexBuilder {
   readonly #block = new BlockBuilder(1);
   readonly #entry = new Entry();
@@ -98,7 +97,7 @@ export class PartitionBuilder {
     this.#bitsPerKey = bitsPerKey;
   }
 
-  /** Length of the finished partition in bytes. */
+  /** The length in bytes that the partition would have if it were finished now. */
   get byteLength(): number {
     return this.index.byteLength + bloomBytes(this.#keys, this.#bitsPerKey) + 4;
   }
@@ -118,7 +117,7 @@ export class PartitionBuilder {
     this.#hashes[this.#keys++] = hash;
   }
 
-  /** The finished partition, borrowed until the next one. The builder is empty again. */
+  /** Returns the finished partition, which is borrowed until the next `finish`. Resets the builder. */
   finish(): Uint8Array {
     const out = this.#out;
     out.length = 0;
@@ -135,14 +134,17 @@ export class PartitionBuilder {
   }
 }
 
-/** A key above `last` and below `next` that is shorter than `last`; `undefined` if none was found. */
+/**
+ * Returns a key between `last` and `next` that is shorter than `last`, or `undefined` if it finds none. For
+ * example, "apple" and "cherry" give "b".
+ */
 export function shortSeparator(last: Uint8Array, next: Uint8Array): Uint8Array | undefined {
   const common = Math.min(last.length, next.length);
   let at = 0;
   while (at < common && last[at] === next[at]) at++;
   if (at === common) return undefined;
-  // Increment the byte at this position. If that would give `next` itself, use a later position: everything
-  // there is below `next`.
+  // Increment the first byte that differs. If the result would equal `next`, increment a later byte instead,
+  // which always gives a key below `next`.
   if (last[at]! + 1 === next[at]! && at + 1 === next.length) at++;
   while (at < last.length && last[at] === 0xff) at++;
   if (at + 1 >= last.length) return undefined;

@@ -19,17 +19,16 @@ import {
   type TableProperties,
 } from "./table-format.ts";
 
-/** How tables are written. */
 export interface TableOptions {
-  /** A data block ends with the entry that makes it this long, in bytes. */
+  /** The target size of a data block. A block ends with the entry that reaches this size. */
   readonly blockBytes: number;
-  /** Entries between two restart points of a data block. */
+  /** The number of entries between two restart points of a data block (see `block-builder.ts`). */
   readonly restartInterval: number;
   /** Bits of the bloom filter per key. */
   readonly bloomBitsPerKey: number;
   /**
-   * A partition of the index ends with the data block that makes it this long, bloom filter included, in
-   * bytes.
+   * The target size of an index partition, including its bloom filter. A partition ends with the data block
+   * that makes it reach this size.
    */
   readonly partitionBytes: number;
   /** Compression of data blocks. */
@@ -106,7 +105,9 @@ export class TableWriter {
     return this.#rangeTombstones.length;
   }
 
-  /** Length of the table so far, without the blocks at its end. */
+  /**
+   * The approximate length of the table so far, without the index, properties and footer that `finish` adds.
+   */
   get byteLength(): number {
     return this.#written + this.#out.length + this.#data.byteLength + this.#rangeTombstoneBytes;
   }
@@ -147,7 +148,7 @@ export class TableWriter {
     if (this.#data.byteLength >= this.#options.blockBytes) this.#endBlock();
   }
 
-  /** Writes the rest, syncs and closes the file. The caller syncs the directory. */
+  /** Completes the table, and syncs and closes the file. The caller must sync the directory. */
   finish(): WrittenTable {
     const rangeTombstones = this.#rangeTombstones;
     assert(this.#entries > 0 || rangeTombstones.length > 0, `table ${this.#number} would be empty`);
@@ -214,14 +215,14 @@ export class TableWriter {
   }
 
   /**
-   * Adds the index entry of the last finished block, and may end the partition. `next`: the key behind the
-   * block.
+   * Adds the index entry of the last finished block, and may end the partition. `next` is the first key of
+   * the next block, or `undefined` at the end of the table.
    */
   #indexEnded(next: Uint8Array | undefined): void {
     const { lastKey } = this.#data;
     const short = next === undefined ? undefined : shortSeparator(lastKey, next);
-    // A short separator sorts behind all versions of its key, which does not exist. Otherwise the separator
-    // is the block's last entry itself.
+    // A short separator is no key of the table, and the sequence number 0 sorts it after any version of that
+    // key. If there is no short separator, use the key and sequence number of the block's last entry.
     const separator = short ?? lastKey;
     const sequence = short === undefined ? this.#lastSequence : 0;
     this.#partition.index.add(separator, sequence, this.#ended!);
