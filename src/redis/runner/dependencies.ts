@@ -11,7 +11,7 @@ import type { ScriptLimits } from "../lua/script-limits.ts";
 import type { ScanCursors } from "../scan/scan-cursors.ts";
 import type { WaitersDependencies } from "./waiters.ts";
 
-/** What a command is nested in. */
+/** What contains a command that is not a step by itself: a MULTI block or a script. */
 export type Nesting = "multi" | "lua";
 
 /** What the runner needs from its node. */
@@ -22,9 +22,9 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly cursors: ScanCursors;
   readonly scriptLimits: ScriptLimits;
   readonly replyBytesMax: number;
-  /** The memory that paused reads may hold together. */
+  /** The number of bytes that all paused reads may hold together. */
   readonly pausedBytesMax: number;
-  /** The size at which a long read pauses. */
+  /** A long read pauses when its reply has reached this number of bytes. */
   readonly partBytes: number;
   readonly access: {
     readonly isOpen: boolean;
@@ -38,20 +38,23 @@ export interface RunnerDependencies extends WaitersDependencies {
   };
   readonly keyEvents: Pick<KeyObserver, "happened"> & { readonly wantsMisses: boolean };
   findCommand(name: Uint8Array): Command | undefined;
-  /** Shows a command of a script to MONITOR. */
+  /** Shows a command that a script has called to the clients in MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;
-  /** Whether `monitor` would show a command to anyone. */
+  /** Whether any client of this node is in MONITOR. */
   isMonitored(): boolean;
   receiversOf(message: PublishedMessage): number;
-  /** The text of INFO. */
+  /** Returns the reply of INFO for the given sections. */
   info(sections: Arguments): string;
-  /** The response to an exception. Logs an unexpected one, or throws it again if the node must stop. */
+  /**
+   * Converts an exception to a response. An unexpected exception is logged, or thrown again if the node must
+   * stop.
+   */
   failureResponse(error: unknown): ErrorResponse;
 }
 
 export type CommandFinder = Pick<RunnerDependencies, "findCommand">;
 
-/** The command or subcommand that the arguments name. */
+/** Returns the command or subcommand that the arguments name, or `undefined` if the command is unknown. */
 export function commandOf(node: CommandFinder, args: Arguments): Command | undefined {
   const command = node.findCommand(args[0]!);
   return command && commandIn(command, args);

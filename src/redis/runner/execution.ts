@@ -1,4 +1,4 @@
-import type { Pipeline, PublishedMessage, Ticket } from "../../../protocol/client/call-codec.ts";
+import type { MultiBlock, Pipeline, PublishedMessage } from "../../../protocol/client/call-codec.ts";
 import { callerOf } from "../../../protocol/client/caller.ts";
 import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -11,6 +11,7 @@ import { mergeParts, partLimit } from "../../data/scan-pages.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { broken } from "../../lib/assert.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
@@ -30,9 +31,9 @@ import { writeResponse } from "../reply-shapes.ts";
 import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
 import { commandOf, type Nesting, type RunnerDependencies } from "./dependencies.ts";
 import { ARGUMENT_BYTES, sliceOf } from "./read-slices.ts";
-import type { ScriptKeyLog } from "./script-keys.ts";
+import { ScriptKeyLog } from "./script-keys.ts";
 
-interface ExecutionInput {
+export interface ExecutionInput {
   readonly request: Call | Query;
   readonly transaction: Transaction;
   readonly work: WorkMeter;
@@ -44,15 +45,20 @@ const NEWER_COMMAND = "the node that leads the keys runs an earlier version, whi
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
-/** No client sees it, because the step runs again. */
+/** No client sees this error, because the step runs again when the data has arrived. */
 const NOT_FETCHED = "ERR an earlier command of the transaction waits for the disk";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
-/** An upper bound of what a result needs for a message besides its channel and content. */
+/** The maximum encoded size of a published message, apart from its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
 const STAR = 0x2a;
 /**
- * Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of
- * ordinary commands completes.
+ * A MULTI block continues after a command has missed a page, so that the pages of all its commands are
+ * fetched together. The block stops at this number of misses.
+ */
+const MULTI_MISSES_MAX = 128;
+/**
+ * Each command of a transaction adds this much to the transaction's limit of CPU time, so that a long
+ * transaction of ordinary commands completes.
  */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
@@ -64,28 +70,28 @@ export class Execution implements Environment, ScriptCaller {
   readonly database: string | undefined;
   readonly work: WorkMeter;
   readonly messages: PublishedMessage[] = [];
-  /** Whether no command since the savepoint could write or publish. */
+  /** Whether the current step has run only commands that neither write nor publish. */
   isRead = true;
   mayBlock = false;
   /** Set if the runner or the coordinator may discard the current step and run it again. */
   discardRisk: DiscardRisk | undefined;
-  /** What the last command waits for. */
+  /** Set by a blocking command that has found nothing: the keys that it waits for, and its timeout. */
   wait: Wait | undefined;
   /**
-   * The remaining steps of a paused read. If this is set, `run` continues the read instead of starting the
-   * command. If the read pauses again, `run` stores it here.
+   * The generator of a paused read. If it is set, `run` continues the read instead of starting the command.
+   * If the read pauses again, `run` stores the generator here.
    */
   paused: Resumable | undefined;
-  /** Set for each step if the client tracks keys. */
+  /**
+   * The keys that the scripts of the current step have used. It is set only for a client with CLIENT
+   * TRACKING.
+   */
   scriptKeys: ScriptKeyLog | undefined;
-  /** The user whose permissions apply. `undefined`: everything is allowed. */
+  /** The user whose permissions apply. Without a user, everything is allowed. */
   readonly user: string | undefined;
-  readonly #ticket: Ticket | undefined;
-  /** The request is a query without a cursor, so its reply must fit into one response. */
-  readonly #mustFit: boolean;
+  readonly #input: ExecutionInput;
   readonly #lua: LuaHost;
   readonly #transaction: Transaction;
-  readonly #scripts: readonly Script[];
   readonly #permissions: Permissions | undefined;
   #savedMessages = 0;
   #messageBytes = 0;
@@ -98,12 +104,10 @@ export class Execution implements Environment, ScriptCaller {
     this.node = node;
     this.output = output;
     this.database = transaction.keyspace === undefined ? "0" : pipeline.database;
-    this.#mustFit = request.kind === "query" && pipeline.cursor === undefined;
     this.work = input.work;
     this.#lua = lua;
     this.#transaction = transaction;
-    this.#scripts = input.scripts;
-    this.#ticket = pipeline.ticket;
+    this.#input = input;
     this.user = node.access.isOpen ? undefined : callerOf(request)?.user;
     this.#permissions = this.user === undefined ? undefined : node.access.permissionsOf(this.user);
   }
@@ -120,16 +124,39 @@ export class Execution implements Environment, ScriptCaller {
     this.messages.length = this.#savedMessages;
   }
 
+  /** Rolls back a step that has thrown an exception, and drops the state that the step has left here. */
+  abortStep(): void {
+    this.paused = undefined;
+    this.endStep();
+    this.rollBack();
+    this.scriptKeys &&= new ScriptKeyLog();
+  }
+
+  /** Executes a MULTI block, or replies with a null array if a watched key has changed. */
+  runBlock({ watched, commands }: MultiBlock): void {
+    if (watched.every(({ key, token }) => this.#transaction.isUnchanged(key, fromUtf8(token)))) {
+      this.output.arrayHeader(commands.length);
+      for (const args of commands) {
+        this.run(this.find(args), args, "multi");
+        if (this.#transaction.scope.misses >= MULTI_MISSES_MAX) break;
+      }
+    } else this.output.nullArray();
+  }
+
   /**
-   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a
-   * read pauses at the end of its slice; see `sliceOf`.
+   * Executes a command of the request, and writes its reply or its error to `output`. `command` is the result
+   * of `find(args)`. With `pauseBytes`, a read pauses at the end of its slice; see `sliceOf`.
    */
-  run(args: Arguments, nesting: "multi" | undefined, pauseBytes?: number): void {
+  run(
+    command: Command | undefined,
+    args: Arguments,
+    nesting: "multi" | undefined,
+    pauseBytes?: number,
+  ): void {
     const { output } = this;
-    const command = this.find(args);
     if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
     if (changesState(command)) this.isRead = false;
-    this.mayBlock = this.#ticket !== undefined && nesting === undefined && !command.isScript;
+    this.mayBlock = this.#input.pipeline.ticket !== undefined && nesting === undefined && !command.isScript;
     this.#pauseBytes = pauseBytes !== undefined && this.#mayPause(command, args) ? pauseBytes : undefined;
     if (nesting === "multi") this.work.allow(command.isScript ? QUEUED_SCRIPT_CPU_MS : QUEUED_COMMAND_CPU_MS);
     const start = output.length;
@@ -154,9 +181,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Must follow each step, however it ends. Returns the error for which a step of an import must be rolled
-   * back. The commands after the failed one have still run, so that the coordinator learns all the data that
-   * they need.
+   * Must be called after each step, however the step ends. If the step belongs to an import and one of its
+   * commands has failed, returns the error, and the caller must roll the step back. The commands after the
+   * failed one have still run, so that the coordinator learns which data they need.
    */
   endStep(): string | undefined {
     if (this.#import === undefined) return undefined;
@@ -201,7 +228,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   get isRetry(): boolean {
-    return this.mayBlock && this.#ticket!.order !== 0;
+    return this.mayBlock && this.#input.pipeline.ticket!.order !== 0;
   }
 
   block(wait: Wait): void {
@@ -209,7 +236,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   findScript(hash: Uint8Array): Script | undefined {
-    return this.#scripts.find(({ sha }) => isSameHash(sha, hash));
+    return this.#input.scripts.find(({ sha }) => isSameHash(sha, hash));
   }
 
   validateScript(script: Script): string | undefined {
@@ -220,10 +247,11 @@ export class Execution implements Environment, ScriptCaller {
     const { scope } = this.#transaction;
     let { discardRisk } = this;
     if (functionName !== undefined && scope.mayMiss) {
-      // A function may change the variables of its library, and a copy of them is expensive. So it usually
-      // waits for the disk, unless lookups have missed lately. Its declared keys are then fetched before it
-      // starts.
-      if (scope.isCold) for (const key of keys) this.#fetch(key);
+      // A function may change the variables of its library, so it can run again only if they were copied
+      // first, which is expensive. Therefore a function usually waits for the disk instead of running again
+      // after a miss. But if lookups have missed lately, its declared keys are fetched first, and it may run
+      // again.
+      if (scope.isCold) for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";
       if (discardRisk === undefined) scope.allowMisses(false);
@@ -233,10 +261,6 @@ export class Execution implements Environment, ScriptCaller {
 
   cannotUndo(): void {
     this.#transaction.scope.allowMisses(false);
-  }
-
-  #fetch(key: Uint8Array): void {
-    if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
   }
 
   shards(): readonly ShardId[] {
@@ -260,9 +284,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern may not, if it could meet a
-   * lock or a key of another group. It might do so after a part of its reply was sent, and could then not
-   * start again.
+   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern must not pause if it could
+   * meet a lock or a key of another group. After such an obstacle the command starts again, which is
+   * impossible once a part of its reply was sent.
    */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
@@ -274,7 +298,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Returns the error of a command that failed. The caller then discards what the command has written to
+   * Checks a command's arguments and permissions, and executes it. If the command fails, returns the error,
+   * and the caller discards what the command has written to
    * `reply`.
    */
   #dispatch(
@@ -284,7 +309,7 @@ export class Execution implements Environment, ScriptCaller {
     nesting: Nesting | undefined,
     allowsOom = false,
   ): string | undefined {
-    // This makes the meter start timing a command with very many arguments at once.
+    // Charge for the arguments, so that the meter times a command with very many of them from its start.
     this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
@@ -294,8 +319,8 @@ export class Execution implements Environment, ScriptCaller {
       return permissionError(missing, this.user!);
     }
     if (command.mayAddData && !allowsOom) this.#transaction.expectRoom();
-    // The client's connection counts top-level commands in the statistics. Only those within MULTI or a
-    // script are counted here.
+    // The client's connection counts top-level commands in the statistics. Only the commands within MULTI or
+    // a script are counted here.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node, work } = this;
     if (nesting === "lua" && node.isMonitored())
@@ -305,12 +330,9 @@ export class Execution implements Environment, ScriptCaller {
     const { heldBytes } = work;
     const error = this.#execute(command, args, reply, nesting);
     work.hold(heldBytes - work.heldBytes);
-    node.statistics.count(
-      command.name,
-      Math.round((node.clock.nowMs() - startMs) * 1000),
-      error !== undefined,
-    );
-    // An error in a script counts if it becomes the reply.
+    const microseconds = Math.round((node.clock.nowMs() - startMs) * 1000);
+    node.statistics.count(command.name, microseconds, error !== undefined);
+    // A script may catch the error of a command, so such an error is counted only if it becomes the reply.
     if (error !== undefined && nesting === "multi") node.statistics.countError(error);
     return error;
   }
@@ -325,7 +347,7 @@ export class Execution implements Environment, ScriptCaller {
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
         // A key of another shard must fail the command before its first write. Outside of scripts,
-        // `enterStep` has checked that.
+        // `enterStep` has checked the keys.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
       if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
@@ -339,8 +361,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
-      // A miss may interrupt a write halfway. The step will be discarded, but its later commands must not see
-      // a broken collection.
+      // A miss may interrupt a write halfway. The step will be discarded, but roll back now, so that the
+      // step's later commands do not see a half-written collection.
       if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
@@ -378,15 +400,16 @@ export class Execution implements Environment, ScriptCaller {
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
     const { replyBytesMax } = this.node;
-    const isAlone = nesting === undefined && this.#mustFit;
+    // A query without a cursor cannot send its reply in parts.
+    const mustFit = this.#input.request.kind === "query" && this.#input.pipeline.cursor === undefined;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
       const isSkipped =
         series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
       if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
-      // After this error, the client's node reads the keys of an MGET one by one, and writes the reply as
+      // After TOO_LARGE, the client's node reads the keys of an MGET one by one, and writes the reply as
       // fast as the client reads it.
-      if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
+      if (mustFit && nesting === undefined && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
       // A scan reads a whole page of keys without charging the work meter, so check the limit here.
@@ -438,8 +461,8 @@ function changesState({ isWrite, access }: Command): boolean {
 }
 
 /**
- * Compares a hexadecimal script hash with `sha`, which is in lower case. It ignores the case of `hash`, and
- * allocates no string.
+ * Compares a hexadecimal script hash with `sha`, which is in lower case. The comparison ignores the case of
+ * `hash`, and allocates no string.
  */
 function isSameHash(sha: string, hash: Uint8Array): boolean {
   for (let i = 0; i < hash.length; i++) {

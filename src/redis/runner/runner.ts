@@ -1,10 +1,10 @@
 /**
- * The runner executes Redis commands on the leader of a group. The shard passes it a `call` (a write) or a
+ * The runner executes Redis commands on the leader of a group. The replica passes it a `call` (a write) or a
  * `query` (a read) together with a transaction, and treats the commands and the result as opaque bytes.
  *
  * A request holds a pipeline of steps. A step is a command, a script or a MULTI block. It is atomic and has
  * one reply. For example, the call `[INCR a], [HSET a f v], [INCR a]` has the replies `:1`, `-WRONGTYPE ...`
- * and `:2`, and its writes become one log record. For each step:
+ * and `:2`, and the call's writes become one log record. For each step:
  *
  * 1. `enterStep` checks that the group holds the keys.
  * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within
@@ -13,7 +13,7 @@
  *    their writes.
  * 4. If the step meets a lock, a key of another group or data that is not in memory, the runner rolls it back
  *    and ends the pipeline before it. If it is the first step, the request fails with that obstacle: the
- *    shard then waits for the lock or the disk, or the client's node sends the step to the coordinator.
+ *    replica then waits for the lock or the disk, or the client's node sends the step to the coordinator.
  *
  * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner
  * never waits: a blocking command is registered with `Waiters`, a long read is kept in `PausedReads`, and
@@ -38,11 +38,11 @@ import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
 import { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { CommandRunner, DeclaredKey, Trial } from "../../data/command-runner.ts";
 import { TransactionAborted } from "../../data/errors.ts";
-import type { ShardScope, Transaction } from "../../data/transaction.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import type { Work, WorkMeter } from "../../data/work-meter.ts";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
-import { ignoresValues } from "../command.ts";
+import { type Command, ignoresValues } from "../command.ts";
 import { errorText } from "../errors.ts";
 import { findKeys } from "../key-specs.ts";
 import { LuaHost } from "../lua/lua-host.ts";
@@ -50,7 +50,7 @@ import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
 import { withDeferredReports, withoutReports } from "./deferred-reports.ts";
 import { commandOf, type RunnerDependencies } from "./dependencies.ts";
-import { Execution } from "./execution.ts";
+import { Execution, type ExecutionInput } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { prefetchElements } from "./prefetch-elements.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
@@ -58,26 +58,47 @@ import { type Outcome, runSingleStep } from "./single-step.ts";
 import { enterStep, keysOfStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
-/** A pipeline ends after this time, so that other clients get their turn. */
+/** A pipeline ends after this time, so that other clients are served. */
 const PIPELINE_MS_MAX = 5;
 /**
- * The limit is higher at the coordinator. There the rest of a pipeline would have to wait for the next batch,
- * which takes several commits in several groups.
+ * The time limit of a pipeline at the coordinator. It is higher, because the rest of the pipeline would have
+ * to wait for the next batch, which takes several commits in several groups.
  */
 const COORDINATED_PIPELINE_MS_MAX = 50;
-/** The log stores the replies of a call. A read with a longer reply is left for a request of its own. */
+/**
+ * The log stores the replies of a call. So a read in a call may have a reply of at most this size, or else it
+ * needs its own request.
+ */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
 /**
- * A MULTI block continues after a miss, so that the pages of its commands are fetched together, up to this
- * many.
+ * Ends a pipeline before a step that needs another request. The sender sees this error only for the first
+ * step, whose keys a split has moved.
  */
-const MULTI_MISSES_MAX = 128;
-const MUST_DIVIDE = errorResponse(
+const SEND_AGAIN = errorResponse(
   "CROSS_SHARD",
   "the keys of the first command belong to several groups; nothing was done",
 );
+
+/** The state of one request while its steps run. */
+interface PipelineRun extends ExecutionInput {
+  /** Set in a trial run of the coordinator. */
+  readonly trial: Trial | undefined;
+  /** The command of each step. It is `undefined` for a MULTI block and for an unknown command. */
+  readonly commands: readonly (Command | undefined)[];
+  /** One reply for each finished step, so the length is the index of the current step. */
+  readonly replies: Uint8Array[];
+  readonly scriptKeys: ScriptKeys[] | undefined;
+  /** The paused read that the request continues. */
+  resumed: PausedRead | undefined;
+  /** The size of the reply at which a read pauses. It is `undefined` if the read must run to its end. */
+  partBytes: number | undefined;
+  /** The memory that the paused read holds. */
+  heldBytes: number;
+  /** See `Outcome.abort`. */
+  abort: ErrorResponse | undefined;
+}
 
 export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
@@ -85,18 +106,18 @@ export class RedisRunner implements CommandRunner {
   readonly #node: RunnerDependencies;
   /**
    * What the current step will report to statistics, MONITOR and the like. If a step may meet an obstacle and
-   * run again, its reports are held back here, so that it counts only once.
+   * run again, its reports are held back here, so that the step is counted only once.
    */
   readonly #reports: (() => void)[] = [];
   /**
-   * The random numbers of the current request. The coordinator supplies its own, so that a repeated run gets
-   * the same ones.
+   * The random numbers of the current request. The coordinator supplies its own generator, so that a repeated
+   * trial run gets the same numbers.
    */
   #random: Random;
   #lua: LuaHost | undefined;
   /**
-   * The leader's cache of scripts, which the client's node has already validated. Only that node's cache
-   * decides whether a client gets NOSCRIPT, so SCRIPT FLUSH need not clear this one.
+   * The leader's cache of scripts. The client's node has already validated them, and only the cache of that
+   * node decides whether a client gets NOSCRIPT. So SCRIPT FLUSH need not clear the leader's cache.
    */
   readonly #scripts = new ScriptCache(() => undefined);
   readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
@@ -128,6 +149,8 @@ export class RedisRunner implements CommandRunner {
         this.#execute(request, pipeline, transaction, work, trial),
       );
     }
+    // If a step has ended the pipeline without a reply, undo its changes to Lua variables. If the coordinator
+    // may discard this trial run, it decides later.
     const lua = this.#lua;
     if (lua?.hasTentativeCalls && trial?.isInDoubt()) trial.undoLater(() => lua.endTentativeCalls(true));
     else lua?.endTentativeCalls(trial === undefined);
@@ -164,7 +187,7 @@ export class RedisRunner implements CommandRunner {
     });
   }
 
-  /** Executes the steps of a pipeline. The last reply is borrowed from `#reply`. */
+  /** Prepares a pipeline, runs its steps and builds the result. The last reply is borrowed from `#reply`. */
   #execute(
     request: Call | Query,
     pipeline: Pipeline,
@@ -173,146 +196,182 @@ export class RedisRunner implements CommandRunner {
     trial: Trial | undefined,
   ): Outcome | ErrorResponse {
     this.#random = trial?.random ?? this.#node.random;
-    this.#lua ??= new LuaHost(
-      work,
-      {
-        below: (bound) => this.#random.below(bound),
-        float: () => this.#random.float(),
-      },
-      this.#node.scriptLimits,
-    );
+    this.#lua ??= this.#createLua(work);
     const scripts = this.#findScripts(pipeline);
     if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
-    const { ticket, cursor, steps } = pipeline;
-    const { scope } = transaction;
-    const input = { request, pipeline, transaction, work, scripts };
-    const execution = new Execution(this.#nodeFor(pipeline, scope, trial), this.#lua, this.#writer, input);
-    if (ticket !== undefined && trial === undefined)
-      this.waiters.returned(execution.user, ticket, transaction);
-    const resumed =
-      cursor && trial === undefined ? this.#paused.take(cursor, execution.user, transaction) : undefined;
-    execution.paused = resumed?.resumable;
-    const partBytes =
-      cursor === undefined || request.kind === "call" || trial !== undefined || !this.#paused.makeRoom()
-        ? undefined
-        : this.#node.partBytes;
-    const { clock } = this.#node;
-    const msMax = trial === undefined ? PIPELINE_MS_MAX : COORDINATED_PIPELINE_MS_MAX;
-    const endMs = steps.length > 1 ? clock.nowMs() + msMax : 0;
-    const replies: Uint8Array[] = [];
-    const scriptKeys: ScriptKeys[] | undefined = pipeline.wantsScriptKeys ? [] : undefined;
-    let replyBytes = 0;
-    let heldBytes = resumed?.heldBytes ?? 0;
-    let abort: ErrorResponse | undefined;
+    const run: PipelineRun = {
+      request,
+      pipeline,
+      transaction,
+      work,
+      scripts,
+      trial,
+      commands: pipeline.steps.map(this.#commandOfStep),
+      replies: [],
+      scriptKeys: pipeline.wantsScriptKeys ? [] : undefined,
+      resumed: undefined,
+      partBytes: undefined,
+      heldBytes: 0,
+      abort: undefined,
+    };
+    const execution = new Execution(this.#nodeFor(run), this.#lua, this.#writer, run);
+    if (trial === undefined) this.#resume(execution, run);
     const { errors } = this.#writer;
-    for (const step of steps) {
-      if (replies.length > 0 && transaction.lacksRoom && this.#mayAddData(step)) break;
-      this.#reply.reset();
-      this.#reports.length = 0;
-      execution.savepoint();
-      execution.scriptKeys = scriptKeys && new ScriptKeyLog();
-      try {
-        if (!enterStep(scope, step, replies.length === 0, this.#node)) {
-          if (replies.length > 0) break;
-          resumed?.snapshot.release();
-          return MUST_DIVIDE;
-        }
-        const mayLeave = replies.length > 0 && request.kind === "call";
-        execution.discardRisk = trial !== undefined ? "high" : scope.mayMeetObstacle ? "low" : undefined;
-        const heldBefore = heldBytes;
-        heldBytes = work.measure(() => {
-          work.hold(heldBefore);
-          scope.allowMisses(true);
-          try {
-            this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
-            if (scope.misses > 0)
-              prefetchElements(
-                step,
-                this.#node,
-                () => new Execution(withoutReports(this.#node), this.#lua!, this.#writer, input),
-                scope,
-              );
-          } finally {
-            scope.allowMisses(false);
-          }
-          return execution.paused === undefined ? 0 : work.heldBytes;
-        });
-        if (heldBytes > heldBefore && !mayLeave) this.#paused.admit(heldBytes);
-        const isLongRead = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
-        if (mayLeave && execution.isRead && isLongRead) break;
-        transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
-      } catch (error) {
-        abort = this.#node.failureResponse(error);
-        execution.paused = undefined;
-        execution.endStep();
-        execution.rollBack();
-        // The sender may have chosen the coordinator only to keep the order of its commands. The step's own
-        // group has higher limits.
-        if (
-          abort.error === "TOO_LARGE" &&
-          trial !== undefined &&
-          this.#node.features.isActive("stepRefusals")
-        ) {
-          if (replies.length > 0) break;
-          return abort;
-        }
-        execution.scriptKeys &&= new ScriptKeyLog();
-        this.#reply.reset();
-        this.#writer.error(errorText(abort));
-      }
-      const obstacle = scope.takeObstacle();
-      if (obstacle !== undefined) {
-        execution.rollBack();
-        if (replies.length > 0) break;
-        resumed?.snapshot.release();
-        return obstacle;
-      }
-      // The calls of a step that has ended the pipeline above are undone in `run`.
-      if (trial === undefined) this.#lua.endTentativeCalls(false);
-      for (const report of this.#reports)
-        if (trial === undefined) report();
-        else trial.reports.push(report);
-      trial?.stepEnded(!isMultiBlock(step) && commandOf(this.#node, step)?.isDivisible === true);
-      const isLast = replies.length === steps.length - 1;
-      replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
-      scriptKeys?.push(execution.scriptKeys!.keys);
-      if (isLast) break;
-      replyBytes += this.#reply.length + (execution.scriptKeys?.bytes ?? 0);
-      if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
+    const obstacle = this.#runSteps(execution, run);
+    const { replies, scriptKeys, abort } = run;
+    if (obstacle !== undefined && replies.length === 0) {
+      run.resumed?.snapshot.release();
+      return obstacle;
     }
-    const blocked = ticket && this.#block(execution, ticket, transaction, steps, trial);
+    const blocked = pipeline.ticket && this.#block(execution, run, pipeline.ticket);
     const hasFailed = this.#writer.errors > errors;
-    const part =
-      request.kind === "query"
-        ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
-        : undefined;
-    // A step at the coordinator names no log record, because the records of the participants also hold the
+    const part = request.kind === "query" ? this.#pause(execution, run, hasFailed) : undefined;
+    // The result of a trial run names no log record, because the records of the participants also hold the
     // writes of other clients.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
 
+  readonly #commandOfStep = (step: Step): Command | undefined =>
+    isMultiBlock(step) ? undefined : commandOf(this.#node, step);
+
   /**
-   * The dependencies for the steps, with deferred reports if a step may run again. A single command in a
-   * group needs no deferral, because it meets its obstacles before it reports anything, unless it reads
-   * several keys from the disk. That keeps the most frequent request cheap.
+   * The Lua host outlives the request, so it draws its random numbers from whichever `#random` is current.
    */
-  #nodeFor({ steps, isRepeat }: Pipeline, scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
+  #createLua(work: WorkMeter): LuaHost {
+    const random: Random = { below: (bound) => this.#random.below(bound), float: () => this.#random.float() };
+    return new LuaHost(work, random, this.#node.scriptLimits);
+  }
+
+  /**
+   * Takes over what an earlier request of the same command has left here: the waiter of a blocking command,
+   * or a paused read. It also decides whether a read may pause.
+   */
+  #resume(execution: Execution, run: PipelineRun): void {
+    const { ticket, cursor } = run.pipeline;
+    if (ticket !== undefined) this.waiters.returned(execution.user, ticket, run.transaction);
+    if (cursor === undefined) return;
+    if (cursor !== 0) run.resumed = this.#paused.take(cursor, execution.user, run.transaction);
+    execution.paused = run.resumed?.resumable;
+    run.heldBytes = run.resumed?.heldBytes ?? 0;
+    if (run.request.kind === "query" && this.#paused.makeRoom()) run.partBytes = this.#node.partBytes;
+  }
+
+  /**
+   * Runs steps and collects their replies, until the pipeline ends or reaches a limit. If a step cannot
+   * finish in this request, returns the reason.
+   */
+  #runSteps(execution: Execution, run: PipelineRun): ErrorResponse | undefined {
+    const { pipeline, transaction, trial, commands, replies, scriptKeys } = run;
+    const { clock } = this.#node;
+    const msMax = trial === undefined ? PIPELINE_MS_MAX : COORDINATED_PIPELINE_MS_MAX;
+    const endMs = pipeline.steps.length > 1 ? clock.nowMs() + msMax : 0;
+    let replyBytes = 0;
+    for (const step of pipeline.steps) {
+      if (replies.length > 0 && transaction.lacksRoom && this.#mayAddData(step)) break;
+      const obstacle = this.#attempt(execution, run, step);
+      if (obstacle !== undefined) return obstacle;
+      this.#finishStep(trial, commands[replies.length]);
+      const isLast = replies.length === commands.length - 1;
+      replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
+      scriptKeys?.push(execution.scriptKeys!.keys);
+      replyBytes += this.#reply.length + (execution.scriptKeys?.bytes ?? 0);
+      if (isLast || replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
+    }
+    return undefined;
+  }
+
+  /**
+   * Runs one step atomically, and leaves its reply in `#reply`. If the step cannot finish in this request, it
+   * leaves no writes, and the result is the reason.
+   */
+  #attempt(execution: Execution, run: PipelineRun, step: Step): ErrorResponse | undefined {
+    const { transaction, trial, work, heldBytes } = run;
+    const { scope } = transaction;
+    const isFirst = run.replies.length === 0;
+    const command = run.commands[run.replies.length];
+    // The log stores the replies of a call, so a long read that follows other steps needs its own request.
+    const mustBeShort = !isFirst && run.request.kind === "call";
+    const pauseBytes = mustBeShort ? LOGGED_READ_BYTES_MAX : run.partBytes;
+    this.#reply.reset();
+    this.#reports.length = 0;
+    execution.savepoint();
+    execution.scriptKeys = run.scriptKeys && new ScriptKeyLog();
+    try {
+      if (!enterStep(scope, keysOfStep(step, command, this.#node), isFirst, command)) return SEND_AGAIN;
+      execution.discardRisk = trial !== undefined ? "high" : scope.mayMeetObstacle ? "low" : undefined;
+      run.heldBytes = work.measure(() => this.#runStep(execution, run, step, pauseBytes));
+      if (run.heldBytes > heldBytes && !mustBeShort) this.#paused.admit(run.heldBytes);
+      const isLong = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
+      if (mustBeShort && execution.isRead && isLong) return SEND_AGAIN;
+      transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
+    } catch (error) {
+      run.abort = this.#node.failureResponse(error);
+      execution.abortStep();
+      // The sender may have chosen the coordinator only to keep the order of its commands. So refuse the step
+      // instead of failing it: the step's own group has higher limits.
+      const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
+      if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
+      this.#reply.reset();
+      this.#writer.error(errorText(run.abort));
+    }
+    const obstacle = scope.takeObstacle();
+    if (obstacle !== undefined) execution.rollBack();
+    return obstacle;
+  }
+
+  /**
+   * Executes the commands of a step, which may start fetches from the disk instead of waiting for them.
+   * Returns the memory that the step holds if it has paused, and otherwise 0.
+   */
+  #runStep(execution: Execution, run: PipelineRun, step: Step, pauseBytes: number | undefined): number {
+    const { scope } = run.transaction;
+    run.work.hold(run.heldBytes);
+    scope.allowMisses(true);
+    try {
+      if (isMultiBlock(step)) execution.runBlock(step);
+      else execution.run(run.commands[run.replies.length], step, undefined, pauseBytes);
+      const failure = execution.endStep();
+      if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);
+      this.#checkReply(this.#reply.length);
+      if (scope.misses > 0) {
+        const silent = new Execution(withoutReports(this.#node), this.#lua!, this.#writer, run);
+        prefetchElements(step, silent, scope);
+      }
+    } finally {
+      scope.allowMisses(false);
+    }
+    return execution.paused === undefined ? 0 : run.work.heldBytes;
+  }
+
+  /**
+   * Makes the reports of a finished step, and keeps its changes to Lua variables. A trial run may still be
+   * discarded, so it passes the reports to the coordinator instead.
+   */
+  #finishStep(trial: Trial | undefined, command: Command | undefined): void {
+    if (trial === undefined) this.#lua!.endTentativeCalls(false);
+    for (const report of this.#reports)
+      if (trial === undefined) report();
+      else trial.reports.push(report);
+    trial?.stepEnded(command?.isDivisible === true);
+  }
+
+  /**
+   * Returns the dependencies for the steps. Reports are deferred only if a step may report something and then
+   * run again, so the most frequent requests avoid that cost.
+   */
+  #nodeFor({ pipeline: { steps, isRepeat }, transaction, trial, commands }: PipelineRun): RunnerDependencies {
+    const { scope } = transaction;
     const node = isRepeat ? withoutReports(this.#node) : this.#node;
     if (trial !== undefined) {
       const { clock } = this.#node;
       const replayed = { nowMs: () => clock.nowMs(), timer: clock.timer.bind(clock), wallMs: trial.wallMs };
       return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
     }
-    if (!scope.mayMeetObstacle && !scope.mayMiss) return node;
-    const mayRepeat = steps.some((step) => {
-      if (isMultiBlock(step)) return true;
-      const command = commandOf(this.#node, step);
-      return command?.isScript || (command?.isRead && command.hasSeveralKeys && step.length > 2);
-    });
-    if (!mayRepeat) return node;
-    // A very long step waits for the disk instead of holding its reports in memory.
+    if ((!scope.mayMeetObstacle && !scope.mayMiss) || !mayReportEarly(steps, commands)) return node;
+    // Called when the deferred reports take too much memory. If nothing else can make the step run again, the
+    // step waits for the disk from now on, so that its reports can be made at once.
     const isFinal = (): boolean => {
       if (scope.misses > 0) this.#reports.length = 0;
       if (scope.mayMeetObstacle || scope.misses > 0) return false;
@@ -322,18 +381,18 @@ export class RedisRunner implements CommandRunner {
     return withDeferredReports(node, this.#reports, this.#random, isFinal);
   }
 
-  #block(
-    { wait, user }: Execution,
-    sent: Ticket,
-    { keyspace, nowMs }: Transaction,
-    steps: readonly Step[],
-    trial: Trial | undefined,
-  ): Blocked | undefined {
+  /**
+   * Registers a blocking command that has found nothing as a waiter, and returns what its sender must know.
+   * In a trial run, the waits go to the coordinator, which registers them at the leaders of the keys.
+   */
+  #block({ wait, user }: Execution, run: PipelineRun, sent: Ticket): Blocked | undefined {
+    const { pipeline, transaction, trial } = run;
+    const { keyspace, nowMs } = transaction;
     const ticket = wait === undefined ? sent : { ...sent, order: this.waiters.orderOf(sent, nowMs) };
     const timeoutMs = Math.min(wait?.timeoutMs ?? 0, Number.MAX_SAFE_INTEGER);
     if (trial !== undefined && (wait !== undefined || sent.order !== 0)) {
       const queue = wait?.consumer && bytesOfName(wait.consumer.queue);
-      for (const key of wait?.keys ?? keysOfStep(steps[0]!, this.#node))
+      for (const key of wait?.keys ?? keysOfStep(pipeline.steps[0]!, run.commands[0], this.#node))
         trial.waits.push({
           keyspace,
           key: new Uint8Array(key),
@@ -346,41 +405,18 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Stores a read that has paused, and returns which part of its reply this is. `undefined`: the reply is not
-   * in parts, or it is an error, which replaces the earlier parts.
+   * Stores a read that has paused, and returns which part of its reply this request has produced. Returns
+   * `undefined` if the reply is not in parts, or is an error, which replaces the earlier parts.
    */
-  #pause(
-    { paused, user }: Execution,
-    transaction: Transaction,
-    resumed: PausedRead | undefined,
-    heldBytes: number,
-    hasFailed: boolean,
-  ): Part | undefined {
+  #pause({ paused, user }: Execution, run: PipelineRun, hasFailed: boolean): Part | undefined {
+    const { resumed, heldBytes } = run;
     if (paused !== undefined && !hasFailed) {
-      const cursor = this.#paused.add({
-        resumable: paused,
-        user,
-        heldBytes,
-        snapshot: resumed?.snapshot ?? transaction.snapshot(),
-      });
+      const snapshot = resumed?.snapshot ?? run.transaction.snapshot();
+      const cursor = this.#paused.add({ resumable: paused, user, heldBytes, snapshot });
       return { isFirst: resumed === undefined, cursor };
     }
     resumed?.snapshot.release();
     return resumed === undefined || hasFailed ? undefined : { isFirst: false, cursor: 0 };
-  }
-
-  #runStep(step: Step, execution: Execution, transaction: Transaction, pauseBytes: number | undefined): void {
-    if (!isMultiBlock(step)) execution.run(step, undefined, pauseBytes);
-    else if (step.watched.every(({ key, token }) => transaction.isUnchanged(key, fromUtf8(token)))) {
-      this.#writer.arrayHeader(step.commands.length);
-      for (const args of step.commands) {
-        execution.run(args, "multi");
-        if (transaction.scope.misses >= MULTI_MISSES_MAX) break;
-      }
-    } else this.#writer.nullArray();
-    const failure = execution.endStep();
-    if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);
-    this.#checkReply(this.#reply.length);
   }
 
   #checkReply(bytes: number): void {
@@ -392,7 +428,7 @@ export class RedisRunner implements CommandRunner {
     );
   }
 
-  /** `undefined`: the text of a script is missing. */
+  /** Returns `undefined` if a script is neither in the cache nor sent with its text. */
   #findScripts(pipeline: Pipeline): Script[] | undefined {
     const scripts: Script[] = [];
     for (const { sha, text } of pipeline.scripts) {
@@ -402,6 +438,20 @@ export class RedisRunner implements CommandRunner {
     }
     return scripts;
   }
+}
+
+/**
+ * Whether a step may report something before it meets an obstacle. A single command meets its obstacles
+ * first, unless it is a script or reads several keys from the disk.
+ */
+function mayReportEarly(steps: readonly Step[], commands: PipelineRun["commands"]): boolean {
+  for (let i = 0; i < steps.length; i++) {
+    const step = steps[i]!;
+    const command = commands[i];
+    if (isMultiBlock(step) || command?.isScript) return true;
+    if (command?.isRead && command.hasSeveralKeys && step.length > 2) return true;
+  }
+  return false;
 }
 
 function stepsOf(request: Call | Query): readonly Step[] {

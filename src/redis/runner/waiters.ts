@@ -1,12 +1,15 @@
 /**
  * The blocked clients of all nodes that wait for keys which this node leads.
  *
- * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated,
- * a wrong wake-up is harmless, and no element is ever taken for a client that has left
+ * This table only decides when to wake a client, whose node then repeats the command. So the table is not
+ * replicated, a needless wake-up is harmless, and no element is ever taken for a client that has left
  * (`docs/internals/decisions/blocking-commands.md`).
  *
- * A command whose keys belong to several groups runs at the coordinator. It has one waiter for each key, at
- * that key's leader (`follow`).
+ * A waiter is either a consumer, which takes what it waits for (BLPOP), or a reader, which does not (XREAD).
+ * The consumers of a key are woken one at a time, and its readers all together.
+ *
+ * A command whose keys belong to several groups runs at the coordinator. That command has one waiter for each
+ * key, at the key's leader (`follow`).
  */
 import type { Ticket } from "../../../protocol/client/call-codec.ts";
 import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
@@ -21,7 +24,10 @@ import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
 
 export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
-  /** Tells a client's node to repeat the command. `unreachable`: the node may not have got the message. */
+  /**
+   * Tells a client's node to repeat the command. The outcome is `unreachable` if the node may not have
+   * received the message.
+   */
   wake(ticket: Ticket, done: (outcome: "waking" | "gone" | "unreachable") => void): void;
 }
 
@@ -32,7 +38,10 @@ interface Waiter {
   readonly consumer: Consumer | undefined;
   readonly keys: readonly WaitedKey[];
   readonly expiresMs: number;
-  /** `late`: it was woken and has not come back in time, so the waiters behind it go first. */
+  /**
+   * A waiter is `late` if it was woken but has not repeated its command in time. The waiters behind it then
+   * go first.
+   */
   state: "waiting" | "woken" | "late";
 }
 
@@ -40,21 +49,24 @@ interface WaitedKey {
   readonly name: string;
   readonly key: Uint8Array;
   readonly readers: Set<Waiter>;
-  /** The consumers by queue, each in the order of arrival. */
+  /** The consumers of the key, by `Consumer.queue`. Each queue is in the order of arrival. */
   readonly queues: Map<string, Waiter[]>;
 }
 
-/** A woken consumer keeps its turn for this long. */
-const SLICE_MS = 100;
+/** A woken consumer has this long to repeat its command, before the next consumer is woken. */
+const LATE_AFTER_MS = 100;
 const WAKE_AGAIN_MS = 200;
-/** A waiter is forgotten this long after it should have timed out or renewed its place. */
+/** A waiter is removed this long after its command should have timed out or been sent again. */
 const GRACE_MS = 5_000;
 
 export class Waiters {
   readonly #deps: WaitersDependencies;
   readonly #byId = new Map<string, Waiter>();
   readonly #byKey = new Map<string, WaitedKey>();
-  /** The keys of the consumer whose command is being repeated. The next waiters may be served from them. */
+  /**
+   * The keys of the consumer whose command is being repeated. If that command leaves elements in them, the
+   * next consumers are woken.
+   */
   #released: WaitedKey[] = [];
   #lastOrder = 0;
   #isSweepScheduled = false;
@@ -64,20 +76,23 @@ export class Waiters {
   }
 
   /**
-   * The place in the order of arrival of a command that blocks at the log time `nowMs`. A repeated one keeps
-   * it, also at another leader.
+   * Returns the position in the order of arrival for a command that blocks at the log time `nowMs`. A
+   * repeated command keeps the position in its ticket, even at another leader.
    */
   orderOf(ticket: Ticket, nowMs: number): number {
     this.#lastOrder = Math.max(this.#lastOrder + 1, nowMs * 1000);
     return ticket.order || this.#lastOrder;
   }
 
-  /** `ticket` has the result of `orderOf`. */
+  /** Registers a blocked command. `ticket.order` must be the result of `orderOf`. */
   add(user: string | undefined, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
     this.#add(idOf(user, ticket), ticket, keyspace, wait);
   }
 
-  /** Does what `returned` and `add` do, for one key. */
+  /**
+   * Updates the waiter on one key of a command that the coordinator has run: removes the earlier waiter, and
+   * adds a new one if the command still blocks.
+   */
   follow({ user, ticket, keyspace, key, wait }: KeyWait): void {
     const id = `${idOf(user, ticket)} ${nameOf(keyspace, key)}`;
     const earlier = this.#byId.get(id);
@@ -118,7 +133,10 @@ export class Waiters {
     this.#scheduleSweep();
   }
 
-  /** To be called before a client's blocking command is executed. Removes its earlier wait, if any. */
+  /**
+   * Removes the client's earlier waiter, if any. Must be called before the client's blocking command is
+   * executed.
+   */
   returned(user: string | undefined, ticket: Ticket, transaction: Transaction): void {
     const waiter = this.#byId.get(idOf(user, ticket));
     if (waiter === undefined) return;
@@ -131,8 +149,8 @@ export class Waiters {
   }
 
   /**
-   * Wakes the consumers that a write has made ready. It is not committed yet, but their commands will follow
-   * it in the log.
+   * Wakes the consumers that a write has made ready. The write is not committed yet, which is safe because
+   * the consumers' commands will follow it in the log.
    */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void {
     const released = this.#released;
@@ -174,24 +192,28 @@ export class Waiters {
     if (waiter.state !== "waiting") return;
     waiter.state = "woken";
     this.#send(waiter);
-    if (waiter.consumer !== undefined) this.#deps.clock.timer(SLICE_MS, () => this.#endTurn(waiter));
+    if (waiter.consumer !== undefined) this.#deps.clock.timer(LATE_AFTER_MS, () => this.#markLate(waiter));
   }
 
   #send(waiter: Waiter): void {
     const { clock } = this.#deps;
     this.#deps.wake(waiter.ticket, (outcome) => {
       if (outcome === "waking") return;
-      // The timer keeps a long queue of departed clients from recursing.
+      // Abandoning a waiter wakes the next one. The timer prevents a deep recursion if many clients have
+      // left.
       if (outcome === "gone") clock.timer(0, () => this.#isListed(waiter) && this.#abandon(waiter));
       else {
-        clock.timer(0, () => this.#endTurn(waiter));
+        clock.timer(0, () => this.#markLate(waiter));
         clock.timer(WAKE_AGAIN_MS, () => this.#isListed(waiter) && this.#send(waiter));
       }
     });
   }
 
-  /** Wakes the waiters behind a consumer that may never come back. */
-  #endTurn(waiter: Waiter): void {
+  /**
+   * Marks a woken consumer as late, because it may never repeat its command, and wakes the next consumer of
+   * each of its keys.
+   */
+  #markLate(waiter: Waiter): void {
     if (waiter.state !== "woken" || waiter.consumer === undefined || !this.#isListed(waiter)) return;
     waiter.state = "late";
     for (const { queues } of waiter.keys) {
@@ -201,7 +223,7 @@ export class Waiters {
   }
 
   #abandon(waiter: Waiter): void {
-    this.#endTurn(waiter);
+    this.#markLate(waiter);
     this.#remove(waiter);
   }
 
@@ -225,14 +247,9 @@ export class Waiters {
 
   #waitedKey(keyspace: KeyspaceId | undefined, key: Uint8Array): WaitedKey {
     const name = nameOf(keyspace, key);
-    const waited = this.#byKey.get(name) ?? {
-      name,
-      key: new Uint8Array(key),
-      readers: new Set(),
-      queues: new Map(),
-    };
-    this.#byKey.set(name, waited);
-    return waited;
+    if (!this.#byKey.has(name))
+      this.#byKey.set(name, { name, key: new Uint8Array(key), readers: new Set(), queues: new Map() });
+    return this.#byKey.get(name)!;
   }
 
   #scheduleSweep(): void {
@@ -248,7 +265,10 @@ export class Waiters {
   }
 }
 
-/** The consumer whose turn it is. Only one is woken at a time, so that they are served in order. */
+/**
+ * Returns the consumer to wake next, or `undefined` while an earlier one is awake. Waking one consumer at a
+ * time serves them in order.
+ */
 function nextOf(queue: readonly Waiter[]): Waiter | undefined {
   const next = queue.find(({ state }) => state !== "late");
   return next?.state === "waiting" ? next : undefined;
