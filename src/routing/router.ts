@@ -1,6 +1,6 @@
 /**
  * The router finds the part that serves a request: the group of its key, all groups, this node itself, or the
- * cluster's administration. Requests of all protocols pass it, and it refuses those that the cluster's
+ * cluster's administration. Requests of all protocols pass the router, which refuses those that the cluster's
  * feature level does not allow yet.
  *
  * For example, a Redis client of node n2 sends `HSET user:1 name Ada`, which arrives here as a `call`:
@@ -64,9 +64,11 @@ import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
 import { needsSingleStep, sendSingleStep } from "./single-step-sender.ts";
 
 export interface RouterDependencies {
-  /** The number of shards; 0 until this node knows of any. */
+  /** Returns the number of shards, or 0 while this node has no cluster metadata that lists them. */
   readonly shards: () => number;
-  /** The shards of each Raft group, by the cluster metadata. A group may have split since. */
+  /**
+   * Returns the shards of each Raft group according to the cluster metadata, which may lag behind a split.
+   */
   readonly groups: () => readonly ShardRange[];
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   /** How long a request that may be forwarded waits for a keyspace that this node has not heard of. */
@@ -85,7 +87,7 @@ export interface RouterDependencies {
   readonly features: Features;
   readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
-  /** Asks the other nodes, and replies when they have answered or a deadline has passed. */
+  /** Asks the other nodes for their status, and replies when they have answered or a deadline has passed. */
   readonly clusterStatus: (sink: ReplySink, requestId: number) => void;
 }
 
@@ -98,6 +100,11 @@ const BATCH_ACROSS_SHARDS = errorResponse(
   "CROSS_SHARD",
   "the keys of a batch must lie in one shard; give them the same {hash tag}",
 );
+const SNAPSHOT_WITHOUT_SHARD = errorResponse(
+  "BAD_REQUEST",
+  "a scan of a snapshot must name the snapshot's shard",
+);
+const NO_CONNECTION = errorResponse("BAD_REQUEST", "only the connection of a client can authenticate");
 const SCAN_OF_ONE_SHARD = errorResponse(
   "BAD_REQUEST",
   "a scan of a snapshot or of a leaderless keyspace cannot name a range of shards",
@@ -110,8 +117,8 @@ const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientRespon
   );
 
 /**
- * Whether a session would have to store the key's old value, which replicas of earlier versions may be unable
- * to do.
+ * Whether the request's session would have to store the key's old value. Replicas of earlier versions may be
+ * unable to store it.
  */
 function remembersOldValue(request: ClientRequest): boolean {
   const { kind } = request;
@@ -121,11 +128,11 @@ function remembersOldValue(request: ClientRequest): boolean {
 export class Router implements RequestHandler {
   readonly #deps: RouterDependencies;
 
-  /** Scans of all shards. */
+  /** Limits the scans of all shards. */
   readonly #gathers: ScanLimiter;
   /**
-   * Scans of one shard or group. They have their own limiter: a scan of all shards waits for such scans on
-   * other nodes, so with a shared limit, the nodes could wait for each other.
+   * Limits the scans of one shard or group. They have their own limiter: a scan of all shards waits for such
+   * scans on other nodes, so with a shared limit, the nodes could wait for each other.
    */
   readonly #shardScans: ScanLimiter;
 
@@ -137,12 +144,7 @@ export class Router implements RequestHandler {
       deps.clock,
       (keyspace) => deps.keyspaces.refusal(keyspace)?.error !== "UNAVAILABLE",
       deps.newKeyspaceWaitMs,
-      (request, sink, requestId, routing) => {
-        const { keyspace } = request as InKeyspace;
-        const refusal = keyspace === undefined ? undefined : deps.keyspaces.refusal(keyspace);
-        if (refusal === undefined) this.#execute(request, sink, requestId, routing);
-        else sink.reply(requestId, refusal);
-      },
+      (request, sink, requestId, routing) => this.#admit(request, sink, requestId, routing, false),
     );
     const { gathers, shardScans } = deps.scanLimits;
     this.#gathers = new ScanLimiter(gathers, deps.clock, (scan, sink, requestId) =>
@@ -161,7 +163,8 @@ export class Router implements RequestHandler {
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     if (request.kind === "scan" && request.withTypes && !this.#deps.features.isActive("collections")) {
-      // Below this feature level, all keys are strings, and other nodes may not know the option. So drop it.
+      // Without collections, all keys are strings, and other nodes may not know `withTypes`. So drop the
+      // option.
       this.execute({ ...request, withTypes: undefined }, sink, requestId, routing);
       return;
     }
@@ -184,14 +187,18 @@ export class Router implements RequestHandler {
 
   /**
    * Executes a request that another node has forwarded. That node may have learned of a new feature level or
-   * keyspace before this one, so this node skips the check of the level, and waits for the keyspace. If it
-   * refused the first of several requests and then accepted the next ones, they would be executed out of
-   * order.
+   * keyspace before this one, so this node skips the check of the level, and waits for the keyspace. If this
+   * node refused the first of several requests and then accepted the next ones, the requests would be
+   * executed out of order.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
   }
 
+  /**
+   * Checks the request's keyspace. With `mayWait`, a request waits for a keyspace that this node does not
+   * know yet.
+   */
   #admit(
     request: ClientRequest,
     sink: ReplySink,
@@ -199,23 +206,14 @@ export class Router implements RequestHandler {
     routing: Routing,
     mayWait: boolean,
   ): void {
-    if (this.#isBootstrapping(request)) {
-      sink.reply(requestId, BOOTSTRAPPING);
-      return;
-    }
     const { keyspace } = request as InKeyspace;
-    if (keyspace !== undefined) {
-      const refusal = this.#deps.keyspaces.refusal(keyspace);
-      if (mayWait && (refusal?.error === "UNAVAILABLE" || this.#newKeyspaces.hasWaiting(keyspace))) {
-        this.#newKeyspaces.add(keyspace, request, sink, requestId, routing);
-        return;
-      }
-      if (refusal !== undefined) {
-        sink.reply(requestId, refusal);
-        return;
-      }
-    }
-    this.#execute(request, sink, requestId, routing);
+    const refusal = keyspace === undefined ? undefined : this.#deps.keyspaces.refusal(keyspace);
+    const isNew =
+      keyspace !== undefined && (refusal?.error === "UNAVAILABLE" || this.#newKeyspaces.hasWaiting(keyspace));
+    if (this.#isBootstrapping(request)) sink.reply(requestId, BOOTSTRAPPING);
+    else if (mayWait && isNew) this.#newKeyspaces.add(keyspace, request, sink, requestId, routing);
+    else if (refusal !== undefined) sink.reply(requestId, refusal);
+    else this.#execute(request, sink, requestId, routing);
   }
 
   #isBootstrapping(request: ClientRequest): boolean {
@@ -223,7 +221,7 @@ export class Router implements RequestHandler {
   }
 
   #execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { access, coordinator, forwarder } = this.#deps;
+    const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
       // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is
@@ -232,10 +230,8 @@ export class Router implements RequestHandler {
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||
         request.kind === "limitKeyspace";
-      sink.reply(
-        requestId,
-        (hasId && request.id !== undefined ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial,
-      );
+      const refusal = hasId && request.id !== undefined ? keyspaces.refusal(request.id) : undefined;
+      sink.reply(requestId, refusal ?? denial);
       return;
     }
     if (isCoordinated(request)) {
@@ -276,11 +272,7 @@ export class Router implements RequestHandler {
       }
       case "keyspaces":
       case "administration":
-        this.#deps.administration.execute(
-          request as RequestTo<"keyspaces" | "administration">,
-          sink,
-          requestId,
-        );
+        administration.execute(request as RequestTo<"keyspaces" | "administration">, sink, requestId);
         break;
       case "backup":
         this.#deps.backups.execute(request as RequestTo<"backup">, sink, requestId);
@@ -290,7 +282,10 @@ export class Router implements RequestHandler {
     }
   }
 
-  /** To be called when the cluster metadata has changed: administration requests may wait for that. */
+  /**
+   * Must be called when the cluster metadata has changed, because administration requests may wait for a
+   * change.
+   */
   metadataChanged(): void {
     this.#deps.administration.metadataChanged();
   }
@@ -322,10 +317,7 @@ export class Router implements RequestHandler {
         this.#deps.redisClients(request, sink, requestId);
         break;
       case "authenticate":
-        sink.reply(
-          requestId,
-          errorResponse("BAD_REQUEST", "only the connection of a client can authenticate"),
-        );
+        sink.reply(requestId, NO_CONNECTION);
         break;
       default:
         unreachable(request, "a request that the node answers itself");
@@ -348,7 +340,7 @@ export class Router implements RequestHandler {
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
     // Leave it to the leader to check that the keys are in one group. Only the leader can tell a new batch
-    // from the retry of one that it executed before a split.
+    // from the retry of a batch that it executed before a split.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
@@ -360,25 +352,18 @@ export class Router implements RequestHandler {
   }
 
   #scan(request: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
-    if (request.snapshot !== undefined && request.shard === undefined) {
-      sink.reply(
-        requestId,
-        errorResponse("BAD_REQUEST", "a scan of a snapshot must name the snapshot's shard"),
-      );
-    } else if (
-      request.shardEnd !== undefined &&
-      (request.snapshot !== undefined || this.#isLeaderless(request.keyspace))
-    ) {
+    const { snapshot, shard, shardEnd, keyspace } = request;
+    if (snapshot !== undefined && shard === undefined) sink.reply(requestId, SNAPSHOT_WITHOUT_SHARD);
+    else if (shardEnd !== undefined && (snapshot !== undefined || this.#isLeaderless(keyspace)))
       sink.reply(requestId, SCAN_OF_ONE_SHARD);
-    } else if (request.shard === undefined) this.#gathers.run(request, sink, requestId, routing);
-    else if (!this.#refusesShard(shardId((request.shardEnd ?? request.shard + 1) - 1), sink, requestId)) {
+    else if (shard === undefined) this.#gathers.run(request, sink, requestId, routing);
+    else if (!this.#refusesShard(shardId((shardEnd ?? shard + 1) - 1), sink, requestId))
       this.#shardScans.run(request, sink, requestId, routing);
-    }
   }
 
   /**
-   * Scans a snapshot on this node if it is here, since a node may hold one without leading the shard.
-   * Otherwise it tries the leader, where a forwarded `openSnapshot` has created the snapshot.
+   * Looks for the snapshot on this node first, since a node may hold a snapshot without leading the group.
+   * Otherwise the scan goes to the leader, where a forwarded `openSnapshot` has created the snapshot.
    */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
     const { forwarder, snapshots } = this.#deps;
@@ -399,8 +384,8 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Fetches each range from its leader, and never redirects. If a group has just split, it starts again with
-   * single shards.
+   * Fetches each range from its leader, and never redirects. If a group has just split, the scan starts again
+   * with one request per shard.
    */
   #gather(request: Scan, ranges: readonly ShardRange[], sink: ReplySink, requestId: number): void {
     const shards = ranges.reduce((sum, range) => sum + widthOf(range), 0);
@@ -419,14 +404,10 @@ export class Router implements RequestHandler {
   }
 
   #refusesShard(shard: ShardId, sink: ReplySink, requestId: number): boolean {
-    if (shard < this.#deps.shards()) return false;
-    sink.reply(
-      requestId,
-      errorResponse(
-        "BAD_REQUEST",
-        `there is no shard ${shard}: the cluster has ${this.#deps.shards()}, numbered from 0`,
-      ),
-    );
+    const shards = this.#deps.shards();
+    if (shard < shards) return false;
+    const message = `there is no shard ${shard}: the cluster has ${shards}, numbered from 0`;
+    sink.reply(requestId, errorResponse("BAD_REQUEST", message));
     return true;
   }
 }

@@ -18,12 +18,12 @@ import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
 const commands = new Uint8Array(0);
-/** An upper bound of what the encoding adds for a pipeline or a script. */
+/** The maximum number of bytes that the encoding adds to a pipeline or to a script. */
 const HEADER_BYTES = 256;
 
 /**
- * The call or query that executes the commands of one group, or of the coordinator. `withTexts`: the leader
- * does not know all of their scripts. `cursor`: continues a long read.
+ * Builds the call or query that carries commands to one group, or to the coordinator. `withTexts` includes
+ * the texts of their scripts, for a leader that lacks one. `cursor` continues a long read.
  */
 export function callOf(
   { database, protocolVersion }: Client,
@@ -56,7 +56,8 @@ export function callOf(
     cursor: isReadOnly && !isDivisibleRead && !isCoordinated ? cursor : undefined,
     bytes,
   };
-  // Only the leader tracks watched keys and waiters, also after READONLY.
+  // Only the leader coordinates, and tracks watched keys and waiters. So these reads go to it even after
+  // READONLY.
   const needsLeader =
     isCoordinated || blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
   const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
@@ -64,7 +65,10 @@ export function callOf(
   return isCoordinated ? coordinated(request) : request;
 }
 
-/** A read whose `result` was dropped, to be sent again. */
+/**
+ * Returns the request with which to repeat a read whose `result` was dropped. A query that has run is marked,
+ * so that statistics and MONITOR do not see it twice.
+ */
 export function repeated({ server }: Client, request: ReadRequest, result: Uint8Array): ReadRequest {
   const { pipeline } = request as LocalCall;
   if (pipeline === undefined || !server.features.isActive("repeatedQueries")) return request;
@@ -74,8 +78,8 @@ export function repeated({ server }: Client, request: ReadRequest, result: Uint8
 }
 
 /**
- * For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn`
- * reads the response.
+ * Builds a request of one step, for a local command that needs one. The request is a query if `consistency`
+ * is given, and otherwise a call. `replyIn` reads the response.
  */
 export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
   const pipeline = {
@@ -87,14 +91,17 @@ export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency
   return localCall(key, pipeline, 2, consistency);
 }
 
-/** The reply in RESP2, which is borrowed, or the text of an error. */
+/** Returns the RESP2 reply in a response, as borrowed bytes, or the text of an error. */
 export function replyIn(response: ClientResponse): Uint8Array | string {
   if (response.kind !== "value" || response.value === undefined) return errorText(response);
   const reply = decodeResult(response.value).replies[0]!;
   return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
 }
 
-/** A watch token may begin with a minus too, but it does not end with a line feed. */
+/**
+ * Whether a reply is a RESP error. A watch token may also begin with a minus, but does not end with a line
+ * feed.
+ */
 export function isError(reply: Uint8Array): boolean {
   return reply[0] === 0x2d && reply.at(-1) === 0x0a;
 }
@@ -106,38 +113,21 @@ function localCall(
   consistency: Consistency | undefined,
 ): LocalCall {
   const isTransaction = false;
+  const isPipeline = true;
   return consistency === undefined
-    ? {
-        kind: "call",
-        stamp: NO_SESSION,
-        key,
-        commands,
-        isTransaction,
-        isPipeline: true,
-        protocolVersion,
-        pipeline,
-      }
-    : {
-        kind: "query",
-        consistency,
-        key,
-        commands,
-        isTransaction,
-        isPipeline: true,
-        protocolVersion,
-        pipeline,
-      };
+    ? { kind: "call", stamp: NO_SESSION, key, commands, isTransaction, isPipeline, protocolVersion, pipeline }
+    : { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
 }
 
-/** `request` with the connection's keyspace, user and read consistency. */
+/** Returns `request` with the connection's keyspace, user and read consistency. */
 export function scoped(client: Client, request: ClientRequest): ClientRequest {
   const { database, readsStale, server } = client;
   let result = request;
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // A scan or a count covers all shards, also those that this node has no replica of. A stale value could be
-  // cached after its invalidation.
+  // READONLY makes reads stale, with two exceptions. A scan or a count covers shards of which this node may
+  // have no replica. A client with CLIENT TRACKING could cache a stale value after its invalidation.
   if (
     readsStale &&
     client.tracker === undefined &&
