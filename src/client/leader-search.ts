@@ -2,17 +2,22 @@ import type { Clock, Timer } from "../env/env.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
 /**
- * The interval is this share of the time waited so far, so polling adds little to a failover of any length.
+ * The polling interval is this share of the time waited so far, so polling adds little to a failover of any
+ * length.
  */
 const INTERVAL_SHARE = 0.05;
 const INTERVAL_MS_MIN = 3;
 const INTERVAL_MS_MAX = 250;
-/** Only this many waiting calls keep retrying. More would slow down the nodes that are electing a leader. */
+/**
+ * The maximum number of waiting requests that keep retrying. More would slow down the nodes that are electing
+ * a leader.
+ */
 const PROBES_MAX = 128;
 
 /**
- * The requests that wait for a leader. While there are any, `look` is called again and again. One look serves
- * all of them, so the client can look more often than each call could be retried.
+ * Tracks the requests that wait for a leader. While there are any, it calls `look` repeatedly to refresh the
+ * topology. One refresh serves all requests, so the client can poll more often than it could retry each
+ * request.
  */
 export class LeaderSearch {
   readonly #clock: Clock;
@@ -37,7 +42,10 @@ export class LeaderSearch {
     if (this.#timer === undefined) this.#lookLater();
   }
 
-  /** Whether the request should leave the retries to others until a leader is known. */
+  /**
+   * Whether the request should not retry until a leader is known, because `PROBES_MAX` others were already
+   * retrying.
+   */
   isParked(pending: PendingRequest): boolean {
     return this.#pendingRequests.has(pending) && !this.#probes.has(pending);
   }

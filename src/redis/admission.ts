@@ -8,7 +8,7 @@ import { type Command, commandIn, keysIn } from "./command.ts";
 import { CommandError, wrongArity } from "./errors.ts";
 import { findKeys } from "./key-specs.ts";
 
-/** The error for a wrong number of arguments, or for one that is too long. */
+/** Returns the error reply if the number of arguments is wrong, or if an argument is too long. */
 export function validate(command: Command, args: Arguments): string | undefined {
   if (!hasArity(args, command.arity)) return wrongArity(command.name);
   let longest = 0;
@@ -21,8 +21,8 @@ export function validate(command: Command, args: Arguments): string | undefined 
 }
 
 /**
- * Whether MULTI may queue the command. `database`: the name of the connection's keyspace, "0" for the default
- * one.
+ * Whether MULTI may queue the command. `database` is the name of the connection's keyspace, "0" for the
+ * default one.
  */
 export function isAllowedInMulti(
   { row, isTransactional }: Command,
@@ -50,7 +50,10 @@ export interface MissingPermission {
   readonly object: string;
 }
 
-/** `command`: the subcommand if the arguments name one. `undefined`: the user may run it. */
+/**
+ * Returns the permission that the user lacks, or `undefined` if the user may run the command. If the
+ * arguments name a subcommand, pass that as `command`.
+ */
 export function authorize(
   permissions: Permissions,
   command: Command,

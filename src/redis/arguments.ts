@@ -1,18 +1,17 @@
-/**
- * The arguments of a Redis command: how many and which are keys, and how options and numbers are read from
- * them.
- */
+/** Checks the number of a Redis command's arguments, and parses options and numbers from them. */
 
 import { parseInt64 } from "../data/integer.ts";
 import { fromUtf8, nameOfBytes } from "../lib/bytes.ts";
 import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 
-/** The command's name first. Views of received bytes: nothing may write to them. */
+/**
+ * The command's name, followed by its arguments. They are views of the received bytes, so do not modify them.
+ */
 export type Arguments = readonly Uint8Array[];
 
 /**
- * Whether `args` has as many arguments as `arity` asks for: `n` is exactly n with the name, `-n` is at least
- * n.
+ * Whether the length of `args`, which includes the command's name, matches `arity`. An arity of 3 means
+ * exactly 3, and -3 means at least 3.
  */
 export function hasArity(args: Arguments, arity: number): boolean {
   return arity >= 0 ? args.length === arity : args.length >= -arity;
@@ -20,7 +19,7 @@ export function hasArity(args: Arguments, arity: number): boolean {
 
 /** An option's name in upper case. Only the first 64 bytes count: no option is that long. */
 export function optionName(bytes: Uint8Array): string {
-  // Faster than a decoder for short words. As in Redis, only ASCII letters have a case.
+  // This loop is faster than a `TextDecoder` for short words. As in Redis, only ASCII letters have a case.
   let name = "";
   for (let i = 0; i < bytes.length && i < 64; i++) {
     const byte = bytes[i]!;
@@ -30,14 +29,15 @@ export function optionName(bytes: Uint8Array): string {
 }
 
 /**
- * An argument as Redis shows it in an error: the first `length` bytes up to a zero, which ends a string in C.
+ * Returns an argument as Redis shows it in an error: at most `length` bytes, and cut at the first zero byte
+ * like a C string.
  */
 export function shownText(bytes: Uint8Array, length = 128): string {
   const zero = bytes.indexOf(0);
   return fromUtf8(bytes.subarray(0, Math.min(length, zero < 0 ? bytes.length : zero)));
 }
 
-/** Like `parseInt64`, as a number: exact up to ±2^53. */
+/** Like `parseInt64`, but returns a `number`, which is exact only up to ±2^53. */
 export function parseCount(bytes: Uint8Array): number | undefined {
   const value = parseInt64(bytes);
   return value === undefined ? undefined : Number(value);
@@ -55,8 +55,8 @@ const HEXADECIMAL = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-
 const INFINITY = /^[+-]?inf(inity)?$/i;
 
 /**
- * Parses a double as Redis does. `undefined`: the text is not a number, has spaces, or is beyond the range of
- * the type.
+ * Parses a double as Redis does. Returns `undefined` if the text is not a number, contains spaces, or is out
+ * of range.
  */
 export function parseDouble(bytes: Uint8Array): number | undefined {
   const text = nameOfBytes(bytes);

@@ -1,7 +1,7 @@
 /**
- * How a Redis command is declared. The server checks, orders and documents a command by its row. A command
- * has one of three forms: it executes on a transaction (`execute`), translates to native requests
- * (`translate`), or serves the connection (`run`, which the server's rows add).
+ * How a Redis command is declared. The server checks, orders and documents a command by its row in the
+ * command table. A command has one of three forms: it executes on a transaction (`execute`), translates to
+ * native requests (`translate`), or serves the connection (`run`, which the server's rows add).
  * `docs/internals/adding-a-feature.md` explains how to add one.
  */
 
@@ -21,35 +21,40 @@ import { quotedArgument } from "./without-secrets.ts";
 export interface CommandRow {
   /** In lower case. */
   readonly name: string;
-  /** The command of which this is another name. ACL rules about that command apply to this one too. */
+  /** For an alias, the name of the original command. ACL rules for the original also apply to the alias. */
   readonly aliasOf?: string;
-  /** Reveals keys or values of every keyspace, so a user needs access to all keyspaces. */
+  /** The command reveals keys or values of every keyspace, so a user needs access to all keyspaces. */
   readonly revealsAllKeyspaces?: true;
-  /** Number of arguments with the name; `-n` is at least n. */
+  /** The number of arguments, including the command's name. `-n` means at least n. */
   readonly arity: number;
   /** `write` and `readonly` also decide what the command has to wait for; see `Access`. */
   readonly flags: readonly CommandFlag[];
-  /** Where keys stand among the arguments. Without it the command has no keys. */
+  /** The positions of the keys among the arguments. Omitted for a command without keys. */
   readonly keys?: readonly KeySpec[];
-  /** What a user needs for the keys, where it depends on the other arguments. */
+  /**
+   * Returns the permission that a user needs for the keys, if it depends on the arguments. For example, SET
+   * also needs read access if it has the option GET.
+   */
   readonly keyUse?: (args: Arguments) => KeyUse;
   /**
-   * Waits until all earlier commands are answered, and later ones wait for it: it changes how the connection
-   * works, or reads keys that it does not name.
+   * The command waits for the replies to all earlier commands of its connection, and later commands wait for
+   * its reply. Set this if the command changes how the connection works, or reads keys that it does not name.
    */
   readonly isBarrier?: true;
-  /** Waits until all earlier writes are done, whatever their keys. */
+  /** The command waits for all earlier writes of its connection, whatever their keys. */
   readonly followsWrites?: true;
-  /** Flagged `write`, but with some arguments it only reads, or reads and then sends a write. */
+  /**
+   * The command has the flag `write`, but with some arguments it only reads, or reads and then sends a write.
+   */
   readonly alsoReads?: true;
   /**
-   * Group in Redis' documentation; `flotilla` for commands that Redis does not have. The command table has
-   * the default.
+   * The command's category in Redis' documentation, such as `hash`, or `flotilla` for a command that Redis
+   * does not have. `command-table.ts` supplies the default.
    */
   readonly group?: string;
   /**
-   * ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`. The command
-   * table has the default.
+   * ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`.
+   * `command-table.ts` supplies the default.
    */
   readonly categories?: readonly CommandCategory[];
   /**
@@ -59,30 +64,33 @@ export interface CommandRow {
   readonly tips?: readonly string[];
   /** One sentence for COMMAND DOCS and HELP. */
   readonly summary: string;
-  /** What stands behind the name, in the notation of `syntax.ts`: `key [EX seconds:integer]`. */
+  /** The arguments after the command's name, in the notation of `syntax.ts`: `key [EX seconds:integer]`. */
   readonly syntax?: string;
   readonly subcommands?: readonly CommandRow[];
   /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
   /**
-   * For a command that must work in leaderless keyspaces or across groups. If the row also has `execute`,
-   * this function serves only keyspaces that hold nothing but strings.
+   * Translates the command to native requests, which also work in leaderless keyspaces and across groups. If
+   * the row has `execute` too, `translate` is used only for keyspaces that hold nothing but strings.
    */
   readonly translate?: Translate;
-  /** For a command with `translate` whose native requests cannot express some options. */
+  /** Replaces `translate` when the command has options that native requests cannot express. */
   readonly variant?: Variant;
-  /** For a command with the flag `blocking` that blocks only with certain arguments. */
+  /**
+   * Whether the command may block with these arguments. Only for a `blocking` command that does not always
+   * block, such as XREAD.
+   */
   readonly mayBlock?: (args: Arguments) => boolean;
   /**
-   * For a command on many elements of one collection: where they begin, and how many arguments each has. See
-   * `prefetchElements`.
+   * For a command that names many elements of one collection, returns the index of the first element and the
+   * number of arguments per element. HSET returns `[2, 2]`. See `prefetchElements`.
    */
   readonly elements?: (args: Arguments) => readonly [first: number, width: number];
-  /** Counts as a use of its keys for eviction, although it reads no value. */
+  /** The command counts as a use of its keys for eviction, although it reads no value. */
   readonly touchesKeys?: true;
   /** See `Command.isDivisible`. `translate` implies it. */
   readonly isDivisible?: true;
-  /** Runs at once after MULTI, instead of being queued. */
+  /** Inside a MULTI block, the command runs at once instead of being queued. */
   readonly runsInTransaction?: true;
   /**
    * MULTI refuses the command until the cluster has this feature, because an older leader could not execute
@@ -90,20 +98,20 @@ export interface CommandRow {
    */
   readonly feature?: FeatureName;
   /**
-   * The same for options that are newer than the command. It may throw `CommandError`: every version refuses
-   * invalid arguments.
+   * Like `feature`, for options that are newer than the command. The function may throw `CommandError` for
+   * invalid arguments, which need no feature because every version refuses them.
    */
   readonly featureFor?: (args: Arguments) => FeatureName | undefined;
   /**
-   * For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's
-   * keyspace.
+   * Whether MULTI can queue the command with these arguments; by default it can. `database` is the name of
+   * the connection's keyspace.
    */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
 }
 
 /**
- * With arguments that match, a command behaves as if its row had this `execute` and `feature`, and no
- * `translate`.
+ * An alternative implementation of a command. If `matches` accepts the arguments, the command behaves as if
+ * its row had this `execute` and `feature`, and no `translate`.
  */
 export interface Variant extends Required<Pick<CommandRow, "execute" | "feature">> {
   readonly matches: (args: Arguments) => boolean;
@@ -175,54 +183,62 @@ export const CATEGORIES = [
 export type CommandCategory = (typeof CATEGORIES)[number];
 
 /**
- * What a command does to data, and so which earlier commands of its connection it waits for. Redis handles
- * the commands of a connection one by one, and clients rely on it: a GET after a SET of the same key returns
- * the new value. Here several commands are in flight at once. So a read waits for writes of its keys, and a
- * write for reads of its keys. `updateKeys` may do either and waits for both. `readAll` may read any key,
- * `none` touches no data. `afterWrites` tells others of earlier writes, and waits for all of them. A
- * `barrier` waits for all earlier commands, and all later ones wait for it.
+ * What a command does to data, which decides what earlier commands of its connection it waits for. Redis
+ * handles the commands of a connection one by one, and clients rely on it: a GET after a SET of the same key
+ * returns the new value. In Flotilla, several commands are in flight at once. So a read waits for writes of
+ * its keys, and a write for reads of its keys. `updateKeys` may do either and waits for both. `readAll` may
+ * read any key, and `none` touches no data. `afterWrites` waits for all earlier writes, as PUBLISH must,
+ * since its message may announce them. A `barrier` waits for all earlier commands, and all later ones wait
+ * for it.
  *
  * The connection's `Scheduler` decides whether two writes of one key may be in flight together.
  */
 export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 
-/** A row, and what follows from it. The key positions leave out movable keys; `keysIn` finds all. */
+/**
+ * A row of the command table, with the properties derived from it. `firstKey`, `lastKey` and `keyStep` omit
+ * keys whose position depends on the arguments; `keysIn` finds all keys.
+ */
 export interface Command {
   readonly row: CommandRow & { readonly group: string };
-  /** As in Redis' COMMAND: a last key of -1 is the last argument, and all three are 0 without keys. */
+  /**
+   * The key positions, as Redis' COMMAND reports them. A `lastKey` of -1 means the last argument. All three
+   * fields are 0 for a command without keys.
+   */
   readonly firstKey: number;
   readonly lastKey: number;
   readonly keyStep: number;
-  /** A subcommand's includes its container: `client|id`. */
+  /** The full name. For a subcommand, it includes the parent command, as in `client|id`. */
   readonly name: string;
   readonly arity: number;
   readonly access: Access;
   readonly categories: readonly CommandCategory[];
   /** The permission that each key specification needs. */
   readonly usedKeys: readonly { readonly spec: KeySpec; readonly use: KeyUse }[];
-  /** `false`: the only key, if any, is at `firstKey`. */
+  /** Whether the command can have more than one key. If not, its only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
   /**
-   * Outside of MULTI and scripts, the command need not be atomic across shards. So it does not pin a group.
+   * Whether the command may be divided by shard outside of MULTI and scripts, as MGET may. A divisible
+   * command does not pin a group.
    */
   readonly isDivisible: boolean;
   readonly isRead: boolean;
-  /** Includes scripts that may write. */
+  /** Whether the command has the flag `write`, or runs a script that may write. */
   readonly isWrite: boolean;
-  /** Runs a script, which may use keys that it does not declare. */
+  /** Whether the command runs a script, which may use keys that it does not declare. */
   readonly isScript: boolean;
   readonly isBlocking: boolean;
-  /** Can execute on a transaction. */
+  /** Whether the command can execute on a transaction. */
   readonly isTransactional: boolean;
-  /** Can be called by a script. */
+  /** Whether a script may call the command. */
   readonly isScriptable: boolean;
-  /** Has the flag `denyoom`, so a full keyspace refuses it. */
+  /** Whether the command has the flag `denyoom`, so a full keyspace refuses it. */
   readonly mayAddData: boolean;
   readonly execute: Execute | undefined;
   readonly translate: Translate | undefined;
-  /** By name in upper case. */
+  /** The subcommands, by name in upper case. */
   readonly subcommands: ReadonlyMap<string, this>;
-  /** The command for the arguments that match the row's `variant`. */
+  /** The command that runs instead of this one if the arguments match the row's `variant`. */
   readonly variant: this | undefined;
 }
 
@@ -276,7 +292,7 @@ export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args
   return isDivisible || spec.flags[0] === "OW" || spec.flags[0] === "RM";
 }
 
-/** The subcommand or variant that `args` are valid for, or else the command itself. */
+/** Returns the subcommand or variant that `args` select, or else `command` itself. */
 export function commandIn<Found extends Command>(command: Found, args: Arguments): Found {
   if (command.variant !== undefined) return command.row.variant!.matches(args) ? command.variant : command;
   if (command.subcommands.size === 0 || args.length === 1) return command;
@@ -295,7 +311,7 @@ function accessOf({ isBarrier, followsWrites, alsoReads, flags }: CommandRow, ha
 function categoriesOf({ flags, categories }: CommandRow): readonly CommandCategory[] {
   const all = new Set(categories);
   if (flags.includes("write")) all.add("write");
-  // As in Redis, EVAL_RO is no command that reads.
+  // As in Redis, EVAL_RO is not in the category `read`.
   if (flags.includes("readonly") && !all.has("scripting")) all.add("read");
   if (flags.includes("pubsub")) all.add("pubsub");
   if (flags.includes("admin")) all.add("admin").add("dangerous");
@@ -317,7 +333,7 @@ export function subcommandError(
   return `ERR unknown subcommand '${quotedArgument(args, 1)}'. Try ${name.toUpperCase()} HELP.`;
 }
 
-/** A step that only nodes send. It needs the permissions of the command whose name its row has. */
+/** Defines a command that only nodes send. ACL rules treat it as the public command that `row.name` names. */
 export function internalCommand(row: CommandRow): Command {
   return {
     ...defineCommand({ ...row, group: "generic", flags: [...row.flags, "noscript"] }, row.name),

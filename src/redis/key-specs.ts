@@ -3,24 +3,27 @@ import type { KeyUse } from "../security/permissions.ts";
 import { type Arguments, optionName, parseCount } from "./arguments.ts";
 
 export interface KeySpec {
-  /** The index at which the keys begin, or the search for `keyword`. The command's name has index 0. */
+  /**
+   * The index of the first key, or of the argument at which the search for `keyword` begins. The command's
+   * name has index 0.
+   */
   readonly first: number;
   /** The keys begin after this word, such as STREAMS in XREAD. */
   readonly keyword?: string;
   /**
-   * The last key, counted from the first; -1 is the last argument. `counted`: the number of keys precedes
-   * them.
+   * The offset of the last key from the first, or -1 for the last argument. `counted` means that the number
+   * of keys precedes the keys, as in EVAL.
    */
   readonly last: number | "counted";
   readonly step: number;
   /**
-   * With `last` -1: only one in `limit` of the remaining arguments is a key. XREAD has 2, since an id follows
-   * for each key.
+   * If `last` is -1, only the first 1/`limit` of the remaining arguments are keys. XREAD has 2, because its
+   * keys are followed by as many ids.
    */
   readonly limit?: number;
   /**
-   * Returns the index of a key that only the command's options can reveal, if there is one. The other fields
-   * then only describe it.
+   * Returns the index of a key that only the command's options can reveal, if there is one. If `locate` is
+   * set, `findKeys` ignores the other fields.
    */
   readonly locate?: (args: Arguments) => number | undefined;
   /** `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
@@ -45,14 +48,17 @@ export function keysCountedAt(index: number, ...flags: readonly string[]): KeySp
   return { first: index, last: "counted", step: 1, flags };
 }
 
-/** Whether first key, last key and step are not enough to find the keys. */
+/**
+ * Whether the positions of the keys depend on the arguments, so that a fixed first key, last key and step
+ * cannot describe them.
+ */
 export function isMovable({ keyword, last, limit, locate }: KeySpec): boolean {
   return keyword !== undefined || locate !== undefined || last === "counted" || limit !== undefined;
 }
 
 /**
- * Appends the keys to `keys`. Finds none without the keyword or with an invalid count, which the command
- * itself must reject.
+ * Appends the keys that `spec` describes to `keys`. Appends nothing if the keyword is missing or the count is
+ * invalid; the command itself must reject those arguments.
  */
 export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []): Uint8Array[] {
   const { keyword, last, step, limit, locate } = spec;
@@ -78,8 +84,9 @@ export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []
 }
 
 /**
- * The index of the value of the last option `name` from `first` on. `valueCounts`: the options whose values
- * could be mistaken for it.
+ * Returns the index of the value of the option `name`, searching from `first`. If the option is repeated, the
+ * last one counts. `valueCounts` says how many values each option has, so that no value is mistaken for an
+ * option.
  */
 export function lastOptionValue(
   args: Arguments,

@@ -4,7 +4,10 @@ import { unreachable } from "../lib/assert.ts";
 import { errorText } from "./errors.ts";
 import type { Reply } from "./reply.ts";
 
-/** The shape of a reply. A connection keeps one per request in flight, so they are numbers. */
+/**
+ * The ways to convert a response into a reply, each described as "kind of response → reply". They are plain
+ * numbers, because a connection stores one per request in flight.
+ */
 export const SHAPE = {
   /** boolean → OK, or null. */
   okOrNull: 0,
@@ -15,18 +18,21 @@ export const SHAPE = {
   integer: 3,
   /** value → its length. */
   length: 4,
-  /** boolean → string or none. */
+  /** boolean → the type name "string" or "none". */
   type: 5,
-  /** As `value`, but from a write, which must not be sent a second time. */
+  /**
+   * Like `value`, but for a write such as GETSET, which cannot be repeated if the value does not fit into the
+   * output.
+   */
   oldValue: 6,
-  /** integer in milliseconds → seconds, rounded; negative numbers as they are. */
+  /** integer in milliseconds → seconds, rounded; a negative number is unchanged. */
   seconds: 7,
 } as const;
 export type Shape = (typeof SHAPE)[keyof typeof SHAPE];
 
 /**
- * Writes `response` in `shape`. An error, or a response of another kind than `shape` takes, is written as an
- * error.
+ * Writes the reply for `response` in the given shape. Writes an error reply if the response is an error, or
+ * is not of the kind that `shape` expects.
  */
 export function writeResponse(reply: Reply, shape: Shape, response: ClientResponse): void {
   switch (shape) {

@@ -35,18 +35,22 @@ const TOO_MUCH = errorResponse(
 );
 
 /**
- * Decides whether this node or another one executes a request. The requests of callers that know nothing of
- * shards go through a `ForwardingQueue`, so a failover looks like a slow response to them.
+ * Decides whether this node or another one executes a request. If a client does not find the leader itself,
+ * its requests go through a `ForwardingQueue`, which retries them. That client sees a failover only as a slow
+ * response.
  */
 export class Forwarder {
   readonly #deps: ForwarderDependencies;
   readonly #queueDeps: QueueDependencies;
   readonly #turn: TurnClock;
-  /** For each mode, by shard. The shards of a group share one queue. */
+  /** The queues of each replication mode, indexed by shard. The shards of a group share one queue. */
   readonly #queues = new Map<Mode, (ForwardingQueue | undefined)[]>();
   readonly #sessions = new Map<ShardId, WriteSession>();
   #isRetryScheduled = false;
-  /** How late the current retry runs. This node was busy meanwhile, and could not hear its peers. */
+  /**
+   * How late the retry timer has fired. This node was busy during that delay, so the delay does not count as
+   * silence of its peers.
+   */
   #stalledMs = 0;
   #heldBytes = 0;
 
@@ -67,7 +71,7 @@ export class Forwarder {
     };
   }
 
-  /** The memory of the pending requests. */
+  /** The memory that the pending requests use, and its limit. */
   get queue(): QueueStatus {
     return {
       name: "forwardedRequests",

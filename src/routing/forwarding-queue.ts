@@ -34,9 +34,9 @@ export interface QueueDependencies {
   readonly network: Pick<PeerNetwork, "forward">;
   /** Whether the node counts as lost, although no other leader may be known yet. */
   readonly isSilent: (node: NodeId) => boolean;
-  /** Requests a call of `retry` after a short delay. */
+  /** Schedules `ForwardingQueue.retry` to run after a short delay. */
   readonly scheduleRetry: () => void;
-  /** This node's session in a shard. It outlives the queue. */
+  /** This node's session in a shard. The session outlives the queue. */
   readonly sessionOf: (shard: ShardId) => WriteSession;
   /** Replaces a queue whose group has split, and passes its waiting requests to the new queues. */
   readonly divide: (mode: Mode, queue: ForwardingQueue, waiting: readonly PendingRequest[]) => void;
@@ -47,7 +47,8 @@ export interface QueueDependencies {
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
 /**
- * A request that cannot be sent after this long waits for a leader. A redirect or a new session takes less.
+ * A request that is still unsent after this time counts as delayed: it is waiting for a leader, because
+ * following a redirect or opening a session takes less time.
  */
 const DELAYED_MS = 100;
 
@@ -57,10 +58,10 @@ const DELAYED_MS = 100;
  *
  * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in
  * the original order. A leader may still reject one write and accept the next, for example when it abandons a
- * leadership transfer. If the two may be pipelined writes of one key, the first fails instead of being
- * retried.
+ * leadership transfer. If the two may be pipelined writes of one key, a retry would reorder them, so the
+ * first write fails instead.
  *
- * After a split, the queue likewise waits for the requests in flight, and then gives way to one queue for
+ * After a split, the queue likewise waits for the requests in flight, and is then replaced by one queue for
  * each new group.
  */
 export class ForwardingQueue {
@@ -75,14 +76,14 @@ export class ForwardingQueue {
   readonly #opening = new Map<ShardId, PendingRequest>();
   /** An attempt failed, so sending waits for `retry`. */
   #isSuspended = false;
-  /** The cause of the failure is gone, so sending resumes as soon as no request is in flight. */
+  /** The reason for `#isSuspended` is gone, so sending resumes as soon as no request is in flight. */
   #mayResume = false;
   #isSendScheduled = false;
   /** The node that has the requests in flight. */
   #target: NodeId | undefined;
-  /** When the queue noticed that `#target` is no longer the leader. */
+  /** When the queue noticed that `#target` has lost its leadership. */
   #leaderChangedMs: number | undefined;
-  /** A node that gets no requests until it is heard again. */
+  /** A node that has fallen silent. It gets no requests until this node hears from it again. */
   #silent: NodeId | undefined;
   /**
    * A node that passes requests on while this node knows no leader. It gets one request at a time until one
@@ -90,7 +91,10 @@ export class ForwardingQueue {
    */
   #relay: NodeId | undefined;
   #isRelayProven = false;
-  /** A request expired while this node was cut off. Until that changes, new requests fail at once. */
+  /**
+   * Set when a request expires while this node can reach neither a leader nor a relay. New requests then fail
+   * at once, until one of the two is reachable.
+   */
   #failsFast = false;
 
   constructor(deps: QueueDependencies, mode: Mode, shards: ShardRange) {
@@ -160,7 +164,10 @@ export class ForwardingQueue {
     return this.#isSuspended || (this.#inFlight.count > 0 && target !== this.#target) ? undefined : target;
   }
 
-  /** The node that the mode names, unless it is silent. */
+  /**
+   * The node that should execute the group's requests, such as its leader. Returns `undefined` if that node
+   * is unknown or silent.
+   */
   #preferredNode(): NodeId | undefined {
     const node = this.#mode.nodeFor(this.#shards.first);
     if (this.#silent === undefined) return node;
@@ -184,7 +191,10 @@ export class ForwardingQueue {
     this.#isRelayProven = false;
   }
 
-  /** A local replica responds while it applies an entry, so the next write waits for the end of the turn. */
+  /**
+   * Sends the waiting requests at the end of the turn. Sending at once could reenter a local replica, which
+   * responds while it applies an entry.
+   */
   #scheduleSend(): void {
     if (this.#isSendScheduled) return;
     this.#isSendScheduled = true;
@@ -200,13 +210,14 @@ export class ForwardingQueue {
       this.#isSuspended = false;
     }
     while (this.#waiting.length > 0) {
-      // A node may reject a request during the call, which suspends the queue.
+      // Check the target for each request, because `#sendFirst` may get an immediate rejection, which
+      // suspends the queue.
       const target = this.#nextTarget();
       if (target === undefined || !this.#sendFirst(target)) return;
     }
   };
 
-  /** Returns `false` if the first request has to wait for the session. */
+  /** Sends the first waiting request. Returns `false` if that request has to wait for a sequence number. */
   #sendFirst(target: NodeId): boolean {
     if (this.#waiting[0]!.isWithdrawn) {
       this.#finish(this.#waiting.shift()!, WITHDRAWN);
@@ -265,7 +276,7 @@ export class ForwardingQueue {
     if (this.#inFlight.count === 0) this.#leaderChangedMs = undefined;
     const id = this.#inFlight.add(pending);
     if (isLargeStep(request)) pending.largeSinceMs = this.#deps.clock.nowMs();
-    // The request carries the stamp only during this call, which saves a copy of each write.
+    // Stamp the request in place, and remove the stamp after sending. That saves a copy of each write.
     const stamped = request as { stamp: SessionStamp };
     if (session !== 0) stamped.stamp = this.#deps.sessionOf(pending.shard).stamp(session, sequence);
     if (target === this.#deps.self) this.#mode.execute(pending.shard, request, this.#inFlight, id);
@@ -301,7 +312,7 @@ export class ForwardingQueue {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
     this.#finish(pending, response);
-    // The session may have room now.
+    // The response may have freed a sequence number in the session's window for a waiting write.
     if (this.#waiting.length > 0) this.#scheduleSend();
   }
 
@@ -316,11 +327,13 @@ export class ForwardingQueue {
       case "SHUTTING_DOWN":
         return true;
       case "TOO_LATE":
-        // Only a limit that this node has set is renewed by a retry.
+        // The write arrived after its timestamp limit (`causal-clock.ts`). A retry gets a new limit only if
+        // this node, and not the client, has set the limit.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // The caller could not retry this write safely, or it is a Redis client, which does not retry.
-        // Several nodes together may fill the queue of a leader, although each bounds its own writes.
+        // Retry if the caller cannot: either an earlier attempt may have been applied, or the write comes
+        // from a Redis client, which does not retry. Several nodes together may fill the queue of a leader,
+        // although each bounds its own writes.
         return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
@@ -336,8 +349,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Whether the failed attempt may have cost the coordinator its leadership. A retry would then do the same
-   * to the next one.
+   * Whether the failed attempt was a large step that may have blocked the coordinator until it lost its
+   * leadership. A retry would depose the next coordinator too.
    */
   #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
     const { clock, limits } = this.#deps;
@@ -345,8 +358,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * A first attempt at a busy leader may have used up the waiting time. Leaves half of it, but at most
-   * doubles the total.
+   * Extends a request's waiting time after its first failure, because a slow attempt may have left no time
+   * for an election. The request gets half of `waitMs` from now, but at most twice `waitMs` in total.
    */
   #allowForElection(pending: PendingRequest): void {
     if (pending.hasFailedBefore) return;
@@ -367,7 +380,7 @@ export class ForwardingQueue {
 
   #requeue(pending: PendingRequest): void {
     this.#isSuspended = true;
-    // The first waiting write requests a session again.
+    // A failed `openSession` is not queued, because the first waiting write sends a new one.
     if (pending === this.#opening.get(pending.shard)) this.#opening.delete(pending.shard);
     else this.#wait(pending);
   }
@@ -379,7 +392,8 @@ export class ForwardingQueue {
       this.#giveUp(pending);
       return;
     }
-    // The requests that arrived in the same buffer may be answered long before this one.
+    // Copy the request out of its receive buffer, so that one waiting request does not keep a large buffer
+    // alive.
     pending.request = unpinned(pending.request);
     insertInOrder(waiting, pending);
     this.#deps.scheduleRetry();
@@ -399,8 +413,8 @@ export class ForwardingQueue {
   }
 
   #expire(): void {
-    // These requests wait only for a leader that is working on earlier ones. The requests in flight have
-    // their own timeout.
+    // Expire nothing while the waiting requests are only held up by earlier ones that a leader is working on.
+    // The requests in flight have their own timeout.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {

@@ -6,9 +6,9 @@ import type { ShardRequest } from "./mode.ts";
 const ARGUMENTS_MIN = 100_000;
 
 /**
- * Whether the request is a Redis step of this node's client that can keep a busy coordinator from its
- * heartbeats. Only such a step is that large: the binary protocol limits its batches and transactions to far
- * fewer keys.
+ * Whether the request is a Redis step of this node's client with so many arguments that executing it may
+ * delay the coordinator's heartbeats. Requests of the binary protocol need no check, because they are limited
+ * to far fewer keys.
  */
 export function isLargeStep(request: ShardRequest): boolean {
   const steps = isCoordinated(request) ? (request as LocalCall).pipeline?.steps : undefined;

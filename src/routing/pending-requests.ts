@@ -13,21 +13,24 @@ export class PendingRequest {
   readonly requestId: number;
   /** The memory that the request takes until it is answered. */
   readonly bytes: number;
-  /** The start of the time for which the request may wait. */
+  /** When the request began to wait. It expires `waitMs` later. */
   startedMs: number;
   /** The arrival order within its queue. */
   order = 0;
-  /** This node's session and the sequence number in it; 0: none. */
+  /**
+   * The id of this node's session, and the write's sequence number in it. Both are 0 until a number is
+   * assigned.
+   */
   session = 0;
   sequence = 0;
-  /** What `Mode.sending` returned for the last attempt. */
+  /** For a leaderless write, the timestamp limit that `Mode.sending` gave to the last attempt. */
   limit: number | undefined = undefined;
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
-  /** When the last attempt was sent, if `isLargeStep`. */
+  /** When the last attempt was sent. Set only if `isLargeStep` holds for the request. */
   largeSinceMs: number | undefined = undefined;
-  /** The request has waited for a node that accepts it. */
+  /** Whether the request has waited for a leader for `DELAYED_MS` or longer (see `forwarding-queue.ts`). */
   isDelayed = false;
 
   constructor(
@@ -58,7 +61,8 @@ export class PendingRequest {
 }
 
 /**
- * Uses a binary search, because a failover puts thousands of requests back in front of thousands of others.
+ * Inserts `pending` by arrival order. Uses a binary search, because a failover may requeue thousands of
+ * requests in front of thousands of waiting ones.
  */
 export function insertInOrder(requests: PendingRequest[], pending: PendingRequest): void {
   let low = 0;

@@ -13,7 +13,8 @@ import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // The largest MULTI block fits the limit that released nodes enforce only without the header of a pipeline.
+  // A MULTI block of the maximum size would exceed the limit of released nodes if the header of a pipeline
+  // were added.
   if (pipeline.bytes > CALL_BYTES_MAX) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
 }
@@ -27,7 +28,8 @@ export function sendSingleStep(
 ): void {
   const { steps, scripts } = request.pipeline as LocalPipeline;
   if (scripts.some(({ text }) => text === undefined)) {
-    // This form can't name a script by its hash. A result without replies asks the sender for the texts.
+    // The single-step form cannot name a script by its hash. A result without replies makes the sender repeat
+    // the request with the texts of the scripts.
     sink.reply(requestId, responseOf({ replies: [], messages: [] }));
     return;
   }

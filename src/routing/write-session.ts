@@ -3,17 +3,17 @@ import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
 
 /**
  * A session of this node at one shard (Raft thesis §6.3). It stamps the writes of clients without sessions,
- * so that a write whose response is lost can be sent again and happens once.
+ * so that a write whose response is lost can be sent again and still takes effect only once.
  */
 export class WriteSession {
-  /** 0: there is none. */
+  /** The session's id, or 0 while no session is open. */
   #id = 0;
   #next = 1;
   /** All writes below this sequence number were answered. */
   #acknowledgedBelow = 1;
   /**
-   * At the index `sequence % SESSION_WINDOW_MAX`: 1 if the write was answered. Exists once a session was
-   * opened.
+   * A ring of flags, indexed by `sequence % SESSION_WINDOW_MAX`, in which 1 marks an answered write. It is
+   * allocated when a session opens.
    */
   #answered = new Uint8Array(0);
 
@@ -37,20 +37,21 @@ export class WriteSession {
     this.#answered = new Uint8Array(SESSION_WINDOW_MAX);
   }
 
-  /** The shard does not know the session `id` any more. */
+  /** Called when the shard reports that the session `id` has expired. */
   expired(id: number): void {
     if (this.#id === id) this.#id = 0;
   }
 
   /**
-   * The sequence number of the next write; 0: there is no session, or too many of its writes are unanswered.
+   * Returns the sequence number for the next write. Returns 0 if no session is open, or if too many writes
+   * are unanswered.
    */
   take(): number {
     if (this.#id === 0 || this.#next - this.#acknowledgedBelow >= SESSION_WINDOW_MAX) return 0;
     return this.#next++;
   }
 
-  /** A write of the session `id` was answered, and will not be sent again. */
+  /** Records that a write of the session `id` was answered, and will not be sent again. */
   finished(id: number, sequence: number): void {
     if (id !== this.#id) return;
     const answered = this.#answered;

@@ -5,11 +5,11 @@ import type { Access, Login } from "../net/access.ts";
 import type { ServerLimits } from "../net/limits.ts";
 
 /**
- * The user for which a client connection acts. Until there is one, the connection gets little: few bytes,
- * little time and few attempts.
+ * The user for which a client connection acts. Until the client has authenticated, this class limits the
+ * bytes that it may send, its time, and its login attempts.
  */
 export class ClientIdentity {
-  /** A password is being checked. */
+  /** Whether a password check is in progress. */
   isChecking = false;
   readonly #access: Access;
   readonly #connection: Pick<Connection, "remote" | "encryption">;
@@ -17,13 +17,19 @@ export class ClientIdentity {
   readonly #limits: ServerLimits;
   readonly #isCommand: boolean;
   #caller: Caller | undefined;
-  /** `false`: the users were not known yet when the client connected. */
+  /**
+   * Whether `#caller` was determined with the cluster's users known. If not, it is determined again once they
+   * are.
+   */
   #isSettled = false;
   #failures = 0;
   /** When the client must have authenticated, on the monotonic clock. */
   #deadlineMs = Number.POSITIVE_INFINITY;
 
-  /** `isCommand`: the connection checks Redis commands before it sends requests. */
+  /**
+   * `isCommand` is `true` for a Redis connection, which checks the permissions of each command before it
+   * sends requests.
+   */
   constructor(
     access: Access,
     connection: Pick<Connection, "remote" | "encryption">,
@@ -39,7 +45,10 @@ export class ClientIdentity {
     this.reset();
   }
 
-  /** Noted in all requests of the connection; `undefined`: the client must authenticate first. */
+  /**
+   * The caller that is attached to each request of the connection, or `undefined` if the client must
+   * authenticate first.
+   */
   get caller(): Caller | undefined {
     if (!this.#isSettled && this.#access.areUsersKnown) this.reset();
     return this.#caller;
@@ -53,13 +62,13 @@ export class ClientIdentity {
     return this.#connection.remote;
   }
 
-  /** Acts for the user of a new connection. */
+  /** Returns to the user that a new connection starts with. */
   reset(): void {
     this.#isSettled = this.#access.areUsersKnown;
     this.#become(this.#access.userOf(this.#connection));
   }
 
-  /** Acts for a user that the caller has authenticated. */
+  /** Switches to `user` without checking a password. The user must have been authenticated elsewhere. */
   assume(user: string): void {
     this.#isSettled = true;
     this.#become(user);
@@ -75,7 +84,7 @@ export class ClientIdentity {
     return login.kind;
   }
 
-  /** So many attempts failed that the connection must be closed. */
+  /** Whether the connection must be closed because of too many failed logins. */
   get hasFailed(): boolean {
     return !this.#access.isOpen && this.#failures >= this.#limits.failedLoginsMax;
   }
@@ -88,7 +97,7 @@ export class ClientIdentity {
     return this.#access.isKnown(this.caller.user) ? undefined : "its user was deleted";
   }
 
-  /** Throws `ProtocolError` if an unknown client has sent so much that it is no attempt to authenticate. */
+  /** Throws `ProtocolError` if a client that has not authenticated has sent more bytes than a login needs. */
   checkInput(bufferedBytes: number): void {
     if (this.#access.isOpen || this.caller !== undefined || this.isChecking) return;
     if (bufferedBytes <= this.#limits.unknownClientBytesMax) return;

@@ -5,16 +5,16 @@ export type DeferrableRequest = ReadRequest | Changes;
 
 /**
  * The reads of one connection whose values did not fit into its output. A value's length is known only when
- * it arrives, so a client that asks for a thousand values at once may be sent more than it reads, and more
- * than the node wants to buffer. The connection then drops the value, keeps the request, and sends it again
- * once the client has read enough.
+ * it arrives, so a client that asks for a thousand values at once may cause more output than the node can
+ * buffer. The connection drops a value that does not fit, and repeats the read once the client has consumed
+ * enough output.
  *
  * A read stays in flight until its value is written. Repeating it therefore does not change the order of
- * commands.
+ * commands. A `slot` here is the connection's number for a request in flight, not a hash slot.
  */
 export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
   readonly #deferred = new Map<number, { readonly request: Request; readonly bytes: number }>();
-  /** By slot: the expected length of the value of a read that was sent again. */
+  /** For each repeated read in flight, the expected length of its value. */
   readonly #expected = new Map<number, number>();
   #expectedBytes = 0;
 
@@ -22,17 +22,17 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
     return this.#deferred.size === 0;
   }
 
-  /** Bytes of the values that repeated reads will bring. */
+  /** The total expected length of the values of the repeated reads in flight. */
   get expectedBytes(): number {
     return this.#expectedBytes;
   }
 
-  /** Keeps the read of `slot`, whose value had `bytes`. */
+  /** Keeps a read for later. `bytes` is the length of the value that was dropped. */
   defer(slot: number, request: Request, bytes: number): void {
     this.#deferred.set(slot, { request, bytes });
   }
 
-  /** The read of `slot` was answered. Does nothing for one that was sent only once. */
+  /** Releases the bytes that were reserved for a repeated read. Does nothing if the read was not repeated. */
   answered(slot: number): void {
     const bytes = this.#expected.get(slot);
     if (bytes === undefined) return;
@@ -61,7 +61,7 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
   }
 }
 
-/** Whether `request` has an answer that may be long, and may be sent a second time. */
+/** Whether `request` may have a long response, and is safe to repeat. */
 export function isDeferrable(request: ClientRequest): request is DeferrableRequest {
   const { kind } = request;
   return (

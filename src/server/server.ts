@@ -45,21 +45,23 @@ export interface Server {
   listen(host: string, port: number): Promise<Listener>;
   /** Opens a further port, whose clients share the limits of the main port. Rejects with a `ListenError`. */
   listenFor(protocol: ClientProtocol, host: string, port: number): Promise<Listener>;
-  /** Open connections of clients and peers. */
+  /** The number of open connections of clients and peers. */
   readonly connections: number;
-  /** The connections whose next write waits at the `WriteGate`. */
+  /** The number of connections whose next write waits at the `WriteGate`. */
   readonly waitingWriters: number;
   /** Answers a request of a client or of another node about the Redis clients of this node. */
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void;
   /** Serves the Redis protocol on a connection in memory. The caller reports the connection's events. */
   serveRedis(connection: Connection, preset: RedisPreset): ServerConnection;
-  /** Looks now for connections that have to end, as it does all the time. */
+  /**
+   * Closes the connections that must end, for example after a deadline. A timer also calls this periodically.
+   */
   sweep(): void;
-  /** To be told what happens to the keys that this node leads. */
+  /** Receives the events of the keys whose group this node leads. */
   readonly keyEvents: EventSource;
   /** Whether a client has set `maxmemory`, which has no effect. */
   readonly ignoresMaxmemory: boolean;
-  /** Executes Redis commands for the shards of this node. */
+  /** Executes Redis commands on the replicas of this node. */
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */
   readonly commandCounts: CommandTimes["counts"];
@@ -82,7 +84,7 @@ export interface ServerParts {
   readonly peers: PeerAcceptor;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
-  /** How Redis commands reach the node that leads their keys; `forward` without it. */
+  /** How Redis commands reach the node that leads their keys. The default is `forward`. */
   readonly redirect?: RedirectMode;
   readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
@@ -91,8 +93,8 @@ export interface ServerParts {
    */
   readonly requiresTls?: () => boolean;
   /**
-   * Limits the commands that connections execute themselves, and sends the node's heartbeats from within
-   * them.
+   * Limits the CPU time of the commands that run on the client's node, and sends the node's heartbeats during
+   * long ones.
    */
   readonly work: WorkMeter;
   /** See `DiskReads.isCold`. */
@@ -123,7 +125,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   #nextRefusalLogMs = 0;
   #listener: Listener | undefined;
   #sweepTimer: Timer | undefined;
-  /** `stopping`: clients get their last replies. `leaving`: all clients are gone, and peers are closed. */
+  /**
+   * In the phase `stopping`, clients get their last replies. In `leaving`, all clients are gone and the
+   * connections of peers are being closed.
+   */
   #phase: "serving" | "stopping" | "leaving" | "stopped" = "serving";
   /** When the current phase of stopping ends. */
   #deadlineMs = 0;
@@ -245,7 +250,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   opened(connection: Connection): void {
     const { env, limits } = this.#parts;
     if (this.#phase !== "serving") {
-      // The operating system accepted it just before the listener closed.
+      // The operating system accepted the connection just before the listener closed.
       connection.finish();
       return;
     }
@@ -327,7 +332,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   #acceptFor(protocol: ClientProtocol, connection: Connection): void {
     const { connectionsMax, handshakesMax } = this.#parts.limits;
     if (this.#phase !== "serving") connection.finish();
-    // The other half of the reserve is left for peers.
+    // Clients of this port may use only half of the `handshakesMax` spare connections. The rest is left for
+    // peers.
     else if (this.#clients.size >= connectionsMax + handshakesMax / 2 || !this.#makeRoom()) {
       this.#refuse(connection, protocol.refusal());
     } else {
@@ -342,8 +348,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   /**
-   * Sends `reply`, then closes the connection. If too many refused clients have not closed theirs, it is
-   * closed at once: peers must be able to connect.
+   * Sends `reply`, then closes the connection. If too many refused connections are still open, drops this one
+   * without a reply, so that peers can still connect.
    */
   #refuse(connection: Connection, reply: Uint8Array): undefined {
     this.#logRefusal(connection);
@@ -356,7 +362,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     connection.finish();
   }
 
-  /** A client that leaks connections must not fill the log. */
+  /**
+   * Logs refusals at most once per `REFUSAL_LOG_MS`, so that a client that leaks connections cannot fill the
+   * log.
+   */
   #logRefusal({ remote }: Connection): void {
     this.#refusals++;
     this.#redis.times.rejectedConnections++;
@@ -404,7 +413,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   /**
-   * One client may send a large request slowly. All unfinished requests together must not fill the memory.
+   * Disconnects the clients with the largest partly received requests, until the total is within
+   * `unfinishedBytesMax`. Otherwise many slow senders could fill the memory.
    */
   #boundUnfinishedRequests(): void {
     const { env, limits } = this.#parts;
@@ -433,7 +443,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     this.#deadlineMs = this.#parts.env.clock.nowMs() + this.#parts.limits.stopMsMax;
   }
 
-  /** Peers stay until the last client has left: requests in flight may need them. */
+  /**
+   * Moves to the next phase of stopping once the current one is done. Peers stay connected until the last
+   * client has left, because requests in flight may need them.
+   */
   #advanceStop(): void {
     if (this.#phase === "stopping" && [...this.#connections.keys()].every((it) => this.#isPeer(it))) {
       this.#enterPhase("leaving");

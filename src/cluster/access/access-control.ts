@@ -1,6 +1,6 @@
 /**
- * Decides what clients may do. Each request with a caller is checked here on the node that received it and on
- * the node that carries it out, so a forwarded one is checked with the rules that hold there. Redis commands
+ * Decides what clients may do. A client's request is checked twice: on the node that receives it, and on the
+ * node that executes it. So the rules of the executing node also apply to a forwarded request. Redis commands
  * are checked as commands first (`admission.ts`).
  */
 import { callerOf } from "../../../protocol/client/caller.ts";
@@ -34,12 +34,12 @@ export interface AccessControlDependencies {
   readonly log: Pick<Log, "warn">;
   /** The commands of the Redis clients. */
   readonly commands: readonly NamedCommand[];
-  /** Refuse everything before a client has authenticated. */
+  /** Whether the node refuses all requests of a client that has not authenticated. */
   readonly requiresAuth: boolean;
-  /** The node joins with a token, so its cluster may have users. */
+  /** Whether this node joins with a token, which means that its cluster may have users. */
   readonly expectsUsers?: boolean;
   /**
-   * The addresses of this node: a client of the same machine comes from one of them, or from a loopback
+   * The addresses of this node. A client counts as local if it connects from one of them, or from a loopback
    * address.
    */
   readonly ownHosts: readonly string[];
@@ -50,13 +50,16 @@ export interface AccessControlDependencies {
 }
 
 /**
- * A node that joins authenticates as this user, with its token as the password. No user can have a name with
- * blanks.
+ * A node that joins authenticates as this user, with its token as the password. The name cannot clash with a
+ * real user, because user names contain no spaces.
  */
 export const JOINING_USER = "joining node";
 /** What every user may do with its own connection. */
 const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
-/** With a token, a node may join and ask which version the cluster runs. */
+/**
+ * Followed by the hash of its token, this prefix is the user name of a joining node. That user may only join,
+ * and ask which version the cluster runs.
+ */
 const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 /** While there are no users, a client on the same machine can create the first one. */
@@ -64,8 +67,8 @@ const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
 /**
- * The requests that the server sends for itself, or for a command that was checked. They touch no keys, and
- * change nothing.
+ * Requests that need no caller, because they touch no keys. The server sends them for itself, or for a Redis
+ * command whose permissions it has already checked.
  */
 const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
   "topology",
@@ -75,9 +78,9 @@ const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind
 ]);
 const USER_URI = "flotilla:user:";
 const DENIALS_MAX = 128;
-/** A denial that is repeated within this time is counted, as in Redis. */
+/** A denial that recurs within this time is added to the count of the earlier one, as in Redis' ACL LOG. */
 const SAME_DENIAL_MS = 60_000;
-/** The maximum number of denials that are logged in this time. */
+/** The maximum number of denials that are logged per `SAME_DENIAL_MS`. */
 const REPORTS_MAX = 100;
 
 export class AccessControl implements Access {
@@ -89,13 +92,15 @@ export class AccessControl implements Access {
   readonly passwords: PasswordChecks;
   readonly riskyUsers: RiskyUsers;
   readonly #failedLogins: FailedLogins;
-  /** By user; made when they are first needed. */
+  /** The permissions by user name, computed on first use. */
   readonly #permissions = new Map<string, Permissions>();
   #users: readonly User[] = [];
   #requiresAuth: boolean;
   #denials: LoggedDenial[] = [];
   #lastDenial = 0;
-  /** What was logged of them in this minute. */
+  /**
+   * The start of the current minute of logging, and the number of denials that were due to be logged in it.
+   */
   #reports = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
 
   constructor(deps: AccessControlDependencies) {
@@ -109,7 +114,6 @@ export class AccessControl implements Access {
     this.isOpen = !deps.requiresAuth && deps.expectsUsers !== true;
   }
 
-  /** Requires authentication from now on. */
   requireAuth(): void {
     this.#requiresAuth = true;
     this.#permissions.clear();
@@ -122,8 +126,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Takes over the users of the system group. `areKnown`: `false` on a node that has joined, and has heard of
-   * none yet. Returns whether a user has changed.
+   * Adopts the list of users from the system group, and returns whether the list has changed. `areKnown` is
+   * `false` on a node that has joined and has not received any users yet.
    */
   learn(users: readonly User[], areKnown: boolean): boolean {
     this.areUsersKnown = areKnown;
@@ -142,8 +146,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Whether a client may do everything without having authenticated. The user `default` allows it until it is
-   * changed.
+   * Whether a client may do everything without having authenticated. That is the case until the user
+   * `default` is restricted.
    */
   get isOpenToAll(): boolean {
     const user = this.userOf({ remote: "", encryption: undefined });
@@ -196,7 +200,7 @@ export class AccessControl implements Access {
       isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
     );
     if (isRight === undefined) return { kind: "busy" };
-    // The token stays with the request to join, which uses it up.
+    // The user name carries the token's hash, so that the join request can consume the token (see `tokenOf`).
     if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
     return { kind: "wrong" };
   }
@@ -213,7 +217,10 @@ export class AccessControl implements Access {
     return made;
   }
 
-  /** Why a request is not carried out; `undefined`: the caller may do it, or it comes from a node. */
+  /**
+   * Returns the error for a request that its caller may not send. Returns `undefined` if the request is
+   * allowed, or comes from a node.
+   */
   authorize(request: ClientRequest): ErrorResponse | undefined {
     if (this.isOpen) return undefined;
     const caller = callerOf(request);
@@ -227,8 +234,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * The handler for clients: without a caller they get nothing that matters, whatever way a request takes
-   * through the server.
+   * Wraps `handler` for the client protocols. Unless the cluster is open, the wrapper refuses every request
+   * that has no caller and is not `HARMLESS`, because `authorize` would trust it as the request of a node.
    */
   forClients(handler: RequestHandler): RequestHandler {
     return {
@@ -270,7 +277,10 @@ export class AccessControl implements Access {
     if (this.#isNews(entry.count, nowMs)) this.#report(denial, entry.count);
   }
 
-  /** A client that goes on trying must not fill the logs, and so replace what they have of others. */
+  /**
+   * Whether to log a denial that has occurred `count` times. Only the 1st, 10th, 100th and so on are logged,
+   * so that one persistent client cannot push the entries about other clients out of the logs.
+   */
   #isNews(count: number, nowMs: number): boolean {
     if (!/^10*$/.test(String(count))) return false;
     if (nowMs - this.#reports.sinceMs > SAME_DENIAL_MS) this.#reports = { sinceMs: nowMs, count: 0 };
@@ -279,7 +289,7 @@ export class AccessControl implements Access {
   }
 
   #report({ reason, object, user, client }: Denial, count: number): void {
-    // Some people type their password in place of the name.
+    // Do not log an unknown user name, because it may be a password that was typed in the wrong field.
     const isUser = reason !== "auth" || userNamed(this.#users, user) !== undefined;
     const name = isUser ? user : undefined;
     this.#deps.log.warn("refused a client", { reason, object, user: name, client, count });
@@ -312,7 +322,8 @@ export class AccessControl implements Access {
     if (mayLogIn && !user.needsPassword && !this.#requiresAuth) return true;
     const isRight = await this.passwords.check(mayLogIn ? user.passwords : [], password);
     if (isRight !== true) return isRight;
-    // The user may have changed meanwhile. After a start the same users come once more, as new objects.
+    // The user may have changed during the check. Compare the passwords and not the objects, because a node
+    // that has just started receives the same users again as new objects.
     const now = userNamed(this.#users, name);
     return now?.isOn === true && now.passwords.join() === user?.passwords.join();
   }

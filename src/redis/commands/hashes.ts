@@ -178,7 +178,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
   },
 ]);
 
-/** Deletes the fields from the third argument on, and returns how many existed. */
+/** Deletes the fields that `args` lists after the key, and returns how many existed. */
 export function deleteFields(map: Pick<Hash, "delete"> | undefined, args: Arguments): number {
   if (map === undefined) return 0;
   let deleted = 0;

@@ -22,8 +22,8 @@ import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-condi
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
 /**
- * No native request carries a condition on the value together with the other options. An older leader replies
- * with a syntax error.
+ * SET with a condition on the value, such as IFEQ. It runs as a step, because no native request combines such
+ * a condition with SET's other options. An older leader replies with a syntax error.
  */
 const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
 
@@ -187,7 +187,10 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 const BAD_KEY_COUNT = "ERR invalid numkeys value";
 const INT64_MIN = -(1n << 63n);
 
-/** With GET, the client learns the old value, and with a condition on the value something about it. */
+/**
+ * SET also needs read permission with GET, which returns the old value, and with a condition such as IFEQ,
+ * which reveals something about that value.
+ */
 function useBySet(args: Arguments): KeyUse {
   return hasValueCondition(args) || args.some((arg, i) => i > 2 && optionName(arg) === "GET")
     ? "both"
@@ -331,8 +334,8 @@ function setManyAndExpire(transaction: Transaction, args: Arguments, reply: Repl
 }
 
 /**
- * Entries that are set atomically: all of them if they share a slot, else those of each shard, up to the size
- * of a batch.
+ * Divides the pairs of an MSET into atomic batches. Pairs that all share a slot form one batch if their
+ * number allows it. Otherwise each shard gets its own batches, of limited size.
  */
 function batchesOf(entries: readonly KeyValue[], scope: Scope): readonly (readonly KeyValue[])[] {
   const first = slotOf(entries[0]!.key);

@@ -20,8 +20,8 @@ export class LuaHost {
   /** `random` seeds `math.random` for each script. */
   constructor(work: WorkMeter, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
     this.#work = work;
-    // The first interpreter of a process takes about 100 ms of CPU time to start, which is not the work of
-    // its first script.
+    // Starting the first interpreter of a process takes about 100 ms of CPU time. Do not charge that time to
+    // the first script.
     this.#create = () => work.exempt(() => new LuaInterpreter(work, random, limits));
   }
 
@@ -35,14 +35,16 @@ export class LuaHost {
   }
 
   /**
-   * See `LuaInterpreter.endTentativeCalls`. It has no limit of time, so call it outside of
+   * See `LuaInterpreter.endTentativeCalls`. The call has no time limit, so call it outside of
    * `WorkMeter.measure`.
    */
   endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;
   }
 
-  /** The error reply for a script that does not compile within the limits; `undefined`: it does. */
+  /**
+   * Compiles a script. Returns the error reply if it does not compile within the limits, or else `undefined`.
+   */
   check(script: Script): string | undefined {
     try {
       return this.#use((interpreter) => interpreter.check(script));
@@ -52,7 +54,9 @@ export class LuaHost {
     }
   }
 
-  /** Loads a library to find its functions. A string is the error reply. */
+  /**
+   * Loads a library to find its functions. If the library is invalid, returns the error reply as a string.
+   */
   checkLibrary(text: Uint8Array): FunctionLibrary | string {
     const source = parseLibraryShebang(text);
     if (typeof source === "string") return source;

@@ -3,7 +3,8 @@
 export const CHECKSUM_BYTES = 8;
 
 /**
- * Eight tables, each entry as its low and its high half. Table `n` is for a byte that `n` more bytes follow.
+ * Eight lookup tables, so that `crc64` can process eight bytes at once ("slicing-by-8"). Table `n` is for a
+ * byte that is followed by `n` more. Each value is stored as two 32-bit halves, the low one first.
  */
 const TABLES = new Int32Array(8 * 512);
 for (let byte = 0; byte < 256; byte++) {
@@ -20,7 +21,7 @@ for (let byte = 0; byte < 256; byte++) {
   }
 }
 
-/** `previous`: the checksum of the bytes before these. */
+/** To checksum data in parts, pass the checksum of the preceding parts as `previous`. */
 export function crc64(bytes: Uint8Array, previous = 0n): bigint {
   const t = TABLES;
   let low = Number(BigInt.asIntN(32, previous));

@@ -1,10 +1,10 @@
 /**
  * Keeps a random sample of the requests that this node's clients have sent in the last minute.
- * `node-busiest.ts` computes the busiest keys and commands from it. A connection asks `isDue` for each
- * request, which costs one decrement, and only then calls `record`.
+ * `node-busiest.ts` computes the busiest keys and commands from the sample. A connection asks `isDue` for
+ * each request, which costs one decrement, and calls `record` only if the answer is `true`.
  *
  * Each request is sampled with the probability 1 / `interval`, so a sample stands for `interval` requests.
- * The distance to the next sample is random, because a fixed one would always meet the same command of a
+ * The distance to the next sample is random, because a fixed distance could always hit the same command of a
  * client's loop. The interval follows the load, so that even the busiest node samples only a few dozen keys a
  * second. That bounds both the CPU time and the memory.
  */
@@ -20,7 +20,7 @@ export interface Sample {
   readonly command: string;
   readonly keyspace: KeyspaceId | undefined;
   readonly keys: readonly SampledKey[];
-  /** The sample has one in this many of the request's keys. */
+  /** The sample keeps every `stride`th key of the request. */
   readonly stride: number;
   /** The number of requests that the sample stands for. A connection sets it to 0 to withdraw the sample. */
   weight: number;
@@ -29,7 +29,7 @@ export interface Sample {
 export interface SampledKey {
   /** The first `KEY_BYTES_MAX` bytes, as `nameOfBytes` returns them. */
   readonly name: string;
-  /** Set if the key is longer. */
+  /** The hash of the whole key, if `name` is truncated. */
   readonly hash: number | undefined;
 }
 
@@ -40,8 +40,8 @@ const WINDOW_MS = 60_000;
  */
 const CREDIT_MAX = 128;
 /**
- * The credit that a second adds is the minimum plus the interval, because a quiet node has less CPU time to
- * compare the cost with.
+ * Each second adds this minimum plus the sampling interval to the credit. So a quiet node, whose interval is
+ * small, earns less: there the cost of sampling would be a larger share of the CPU time.
  */
 const CREDIT_PER_SECOND_MIN = 4;
 const CREDIT_PER_SECOND_MAX = 64;
@@ -110,8 +110,8 @@ export class RequestSampler {
   }
 
   /**
-   * The geometric distribution has no memory, so drawing again after a change of the interval favors no
-   * request.
+   * Draws the number of requests until the next sample. The distribution is geometric, and so memoryless:
+   * drawing again after a change of the interval does not bias the sample.
    */
   #drawCountdown(): void {
     const skipped = Math.log1p(-this.#random.float()) / Math.log1p(-1 / this.#interval);

@@ -1,6 +1,6 @@
 /**
  * One client of the binary protocol: bytes → frames → requests → handler → responses → frames. Many requests
- * may be in flight; each is answered as soon as its response is there, in any order.
+ * may be in flight; each is answered as soon as its response is ready, in any order.
  *
  * A frame whose body does not decode is answered with an error. A frame with a wrong length or checksum ends
  * the connection, because the beginning of the next frame is unknown.
@@ -45,7 +45,7 @@ export interface ClientConnectionParts {
   readonly sampler: RequestSampler;
 }
 
-/** Serves the binary protocol on `connection`, whose preamble was answered. */
+/** Serves the binary protocol on `connection`, after the handshake has answered its preamble. */
 export function serveClient(
   connection: Connection,
   parts: ClientConnectionParts,
@@ -62,7 +62,10 @@ const NO_USERS = errorResponse(
 const WRONG = errorResponse("UNAUTHENTICATED", "there is no such user, or the password is wrong");
 const LATER = errorResponse("OVERLOADED", "too many attempts to authenticate; try again later");
 
-/** A watcher of all keys has one request for each group. */
+/**
+ * The maximum number of `changes` requests in flight on a connection. It is high, because a client that
+ * watches all keys needs one request per group.
+ */
 const WATCHING_MAX = 4096;
 const TOO_MANY_WATCHES = errorResponse(
   "OVERLOADED",
@@ -70,11 +73,11 @@ const TOO_MANY_WATCHES = errorResponse(
 );
 
 /**
- * `DeferredReads` expects slots that wrap around at a mask. The slots of this connection never do, so the
- * mask is as large as possible.
+ * `DeferredReads` expects request slots (see `#ids`) that wrap around at a mask. Those of a binary connection
+ * never wrap, so the mask is as large as possible.
  */
 const SLOT_MASK = 0x7fff_ffff;
-/** Replaces the id in the slot of a request that was answered. */
+/** The value in `#ids` for a request that was answered. */
 const ANSWERED = -1;
 
 class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscriber {
@@ -91,14 +94,14 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   #watching = 0;
   /**
-   * Each request in flight has a slot, an index into these arrays (not a hash slot). They hold the client's
-   * id for the request, and the request itself if it may be sent again.
+   * Each request in flight has a _request slot_, which is an index into these arrays and not a hash slot. The
+   * arrays hold the client's id for the request, and the request itself if it may be sent again.
    */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];
-  /** By slot: the sample of the request, if the sampler took one. */
+  /** By request slot: the sample of the request, if the sampler took one. */
   readonly #samples: (Sample | undefined)[] = [];
-  /** By slot: the size of a write, and when the `WriteGate` admitted it. */
+  /** By request slot: the size of a write, and when the `WriteGate` admitted it. */
   readonly #writeBytes: number[] = [];
   readonly #admittedMs: (number | undefined)[] = [];
   readonly #freeSlots: number[] = [];
@@ -197,8 +200,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   /**
-   * Passes a request to the handler. After an exception the handler may still reply, so the slot is never
-   * reused: that late reply would answer another request.
+   * Passes a request to the handler. If the handler throws, it may still reply later. The request slot is
+   * then never reused, because the late reply would answer another request.
    */
   #dispatch(request: ClientRequest, slot: number): void {
     const { access, handler, env } = this.#parts;
@@ -305,7 +308,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   #refusalOf(request: ClientRequest): ErrorResponse | undefined {
     const { kind } = request;
-    // A forwarded change holds password hashes, and its rules are not validated again.
+    // A client must not claim that a change is forwarded: a forwarded change holds password hashes, and its
+    // rules are not validated again.
     if (kind === "changeUser" && request.forwarded) {
       return errorResponse("BAD_REQUEST", "only nodes forward a changeUser");
     }
@@ -331,7 +335,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       const client = this.connection.remote;
       this.#parts.access.note({ reason: "auth", object: "authenticate", user, client });
     }
-    // After a temporary failure, later requests must not run as the former user.
+    // Close the connection after too many failures. Also close it after a temporary failure, so that the
+    // requests that follow do not run as the previous user.
     if (this.#identity.hasFailed || result === "busy") this.connection.quit();
     if (result === "done") return { kind: "boolean", value: true };
     return result === "busy" ? LATER : WRONG;
@@ -356,7 +361,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#respond(requestId, { kind: "error", error, message, leader: undefined });
   }
 
-  /** Whether a response that may be long can be written. */
+  /** Whether the output has room for another response that may be long. */
   #hasRoom(): boolean {
     const ahead = this.connection.unreadBytes + this.#deferred.expectedBytes;
     return ahead <= this.#parts.limits.replyBytesPause;

@@ -1,6 +1,6 @@
 /**
  * The Redis server. `RedisServer` accepts connections and holds what they share. `connection/` takes each
- * command from the socket to its reply, and `connection/plan.ts` describes that way. `commands/` has the
+ * command from the socket to its reply, and `connection/plan.ts` describes that path. `commands/` has the
  * command table and the commands about the connection itself. Each other folder implements one feature and
  * its commands.
  *
@@ -109,10 +109,10 @@ export class RedisServer implements RedisConnectionServer {
   readonly #connections = new Map<number, RedisConnection>();
   readonly #ids: ClientIds;
   #shards = 0;
-  /** Of connections that are closed. */
+  /** The total traffic of the connections that have closed. */
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
-  /** The last rates, and what they were computed from. */
+  /** The last result of `trafficPerSecond`, with the time and the totals at which it was computed. */
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
   constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
@@ -133,8 +133,8 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
-      // The scripts of a transaction share the measurement of its EXEC, which must end when one of them has
-      // used up the limit.
+      // All scripts of a MULTI block are compiled under the CPU limit of its EXEC. Each script gets an extra
+      // allowance, and `work.check` aborts the EXEC if a script has used up the limit.
       work.allow(QUEUED_SCRIPT_CPU_MS);
       const error = compiler.check(script);
       if (error !== undefined) work.check();

@@ -40,7 +40,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "stopping-node-reports-too-many-clients",
     "src/server/server.ts",
-    "      // The operating system accepted it just before the listener closed.\n      connection.finish();\n",
+    "      // The operating system accepted the connection just before the listener closed.\n      connection.finish();\n",
     "      this.#refuse(connection, utf8(TOO_MANY_CLIENTS));\n",
   ),
   mutant(

@@ -1,12 +1,12 @@
 /**
- * Where the keys of Redis commands belong. In mode `forward` any node serves any command and forwards what
- * another node leads. In mode `moved` (`--redirect moved`) clients route by themselves, as with Redis
- * Cluster: a command that another node leads is answered `MOVED`, one whose keys lie in several slots
- * `CROSSSLOT`. Correctness does not depend on these answers: leaders change, and a command that was sent here
- * by mistake is forwarded.
+ * How a Redis command reaches the leader of its keys. In mode `forward`, any node accepts any command and
+ * forwards it to the leader. In mode `moved` (`--redirect moved`) clients route by themselves, as with Redis
+ * Cluster. A command gets `MOVED` if another node leads its keys, and `CROSSSLOT` if its keys lie in several
+ * slots. Correctness does not depend on these replies: leaders change, and a command that was sent here by
+ * mistake is forwarded.
  *
- * `ASK` does not exist here. Redis needs it while a slot moves and has two owners. Here a shard moves by
- * changing the members of its Raft group, which has at most one leader throughout.
+ * Flotilla never replies `ASK`. Redis needs it while a slot moves and has two owners. In Flotilla, a shard
+ * moves by changing the members of its Raft group, which has at most one leader throughout.
  */
 import { createHash } from "node:crypto";
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
@@ -23,7 +23,7 @@ import { GroupMap, ONE_GROUP } from "./group-map.ts";
 export type RedirectMode = "forward" | "moved";
 
 /**
- * How old the cached topology may be. Asking for it costs more than routing a command, even with many shards.
+ * The maximum age of the cached topology. It is cached because fetching it costs more than routing a command.
  */
 const AGE_MS_MAX = 10;
 
@@ -44,8 +44,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * `undefined` while the node starts, or has joined and does not know the shards yet. An empty list of slots
-   * would make cluster clients forget every node that they know.
+   * Returns `undefined` while the node starts, or has joined and does not know the shards yet. An empty list
+   * of slots would make cluster clients forget every node that they know.
    */
   topology(): Topology | undefined {
     const nowMs = this.#clock.nowMs();
@@ -57,7 +57,9 @@ export class ClusterMap implements ReplySink {
     return this.#topology?.shards.length === 0 ? undefined : this.#topology;
   }
 
-  /** The groups of a database's keys. Returns the same object until a group splits. */
+  /**
+   * Returns the map from a database's keys to their Raft groups. It is the same object until a group splits.
+   */
   groupsOf(database: Keyspace | undefined): GroupMap {
     if (database?.colocated) return ONE_GROUP;
     if (this.#groups?.canSplit !== false) this.topology();
@@ -80,8 +82,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * The id of `node` in Redis Cluster's form, 40 hexadecimal digits. Every node computes the same, and it
-   * never changes.
+   * The id of `node` in Redis Cluster's form, 40 hexadecimal digits. Every node computes the same id, and the
+   * id never changes.
    */
   hexId(node: NodeId): string {
     let id = this.#hexIds.get(node);
@@ -93,11 +95,11 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * The error `MOVED` or `CROSSSLOT` for a command that this node should not serve; `undefined` if it should.
-   * `readsStale`: the connection said READONLY, so this node may serve reads of a shard that it only follows.
+   * Returns the error `MOVED` or `CROSSSLOT` if this node should not serve the command. `readsStale` is set
+   * after READONLY, and lets this node serve reads of a group in which it is only a follower.
    */
   redirectOf(command: Command, args: Arguments, readsStale: boolean): string | undefined {
-    // A script is forwarded, because the leader may not have it in its cache.
+    // A script is forwarded instead of redirected, because the leader may not have the script in its cache.
     const keys = command.isScript ? [] : keysIn(command, args);
     if (keys.length === 0) return undefined;
     const slot = slotOf(keys[0]!);

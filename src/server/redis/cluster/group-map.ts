@@ -2,18 +2,21 @@ import type { ShardId } from "../../../../protocol/ids.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 
-/** In place of a group: the keys may belong to several. */
+/** Stands for a group number when the keys may belong to several groups. */
 export const SEVERAL_GROUPS = -1;
 
 /**
- * Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map errs only by joining keys
- * that a split has separated.
+ * Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map can be wrong in only one
+ * way: it shows keys in one group that a split has separated.
  */
 export class GroupMap {
   readonly count: number;
   readonly #groupOfShard: Uint16Array;
 
-  /** `firstShards`: of each group, in ascending order. The default is one group per shard. */
+  /**
+   * `firstShards` holds the first shard of each group, in ascending order. The default is one group per
+   * shard.
+   */
   constructor(shards: number, firstShards: readonly number[] = Array.from({ length: shards }, (_, i) => i)) {
     this.count = firstShards.length;
     this.#groupOfShard = new Uint16Array(shards);

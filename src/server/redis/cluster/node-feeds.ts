@@ -1,6 +1,7 @@
 /**
- * Passes what happens on all nodes to one that wants to know. It asks each other node, which gathers bytes
- * and answers as soon as it has some, so that the next question follows.
+ * A _feed_ streams commands (for MONITOR) or key events from one node to another by long polling. The reading
+ * node sends a request. The other node responds as soon as it has data, and the reader then sends the next
+ * request.
  */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
@@ -21,17 +22,16 @@ export interface FeedServer {
 }
 
 /**
- * A node that has nothing to say answers after this time, so that the asking node notices when it is lost.
+ * A node without data sends an empty response after this time, so that the reader can tell an idle node from
+ * a lost one.
  */
 const WAIT_MS = 1_000;
-/** Without a question for this long, a node forgets the feed of another one. */
+/** A node drops a feed whose reader has not polled it for this long. */
 const FORGET_MS = 5_000;
-/**
- * The maximum number of bytes that wait for the next question of another node. What comes then is left out.
- */
+/** The maximum number of bytes that a feed buffers between two polls. Further data is dropped. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Asks all other nodes. */
+/** Polls the feeds of all other nodes. */
 export class FeedReader {
   readonly #server: FeedServer;
   readonly #subject: FeedSubject;
@@ -41,7 +41,7 @@ export class FeedReader {
   readonly #asked = new Set<NodeId>();
   #isStopped = false;
 
-  /** `id` is unique among the feeds of all nodes. `take` gets what nodes answer. */
+  /** `id` is unique among the feeds of all nodes. `take` receives the data of each response. */
   constructor(
     server: FeedServer,
     subject: FeedSubject,
@@ -59,8 +59,8 @@ export class FeedReader {
   }
 
   /**
-   * Asks the nodes that it does not ask yet, now and every second. `ready` is called once all nodes that are
-   * up take part.
+   * Starts polling each node that is up, and looks for further nodes every second. `ready` is called once the
+   * first request to each node has been answered or has failed.
    */
   start(ready: () => void): void {
     if (this.#isStopped) return;
@@ -104,11 +104,11 @@ export class FeedReader {
   }
 }
 
-/** The feeds that other nodes read from this one. `Filter`: what one of them wants to know. */
+/** The feeds that other nodes read from this one. A `Filter` selects the data that one reader wants. */
 export class OtherFeeds<Filter> {
   readonly #clock: Clock;
   readonly #filterOf: (options: Arguments) => Filter;
-  /** By the id that the other node gave it. */
+  /** The feeds, by the id that their reader has chosen. */
   readonly #feeds = new Map<string, Feed<Filter>>();
 
   constructor(clock: Clock, filterOf: (options: Arguments) => Filter) {
@@ -128,7 +128,10 @@ export class OtherFeeds<Filter> {
     }
   }
 
-  /** Another node asks for what it has not got yet. `greet` gives the first answer of a new feed. */
+  /**
+   * Answers a poll of another node, and creates the feed at the first poll. `greet` returns the data of the
+   * first response.
+   */
   answer(
     { name, content }: RedisClients,
     sink: ReplySink,
@@ -144,17 +147,17 @@ export class OtherFeeds<Filter> {
     const options = nextCommand(new CborReader(new Uint8Array(content))) ?? [];
     const filter = this.#filterOf(options);
     this.#feeds.set(id, new Feed(this.#clock, filter));
-    // The first answer tells that this node takes part.
+    // Respond at once, so that the reader knows that the feed exists.
     sink.reply(requestId, { kind: "value", value: greet?.(filter) ?? NOTHING, ageMs: 0 });
   }
 }
 
 const NOTHING = new Uint8Array(0);
 
-/** Keeps what to tell another node until that one asks. */
+/** Buffers the data for one reader until its next poll. */
 export class Feed<Filter> {
   readonly filter: Filter;
-  /** When the other node asked last, on the monotonic clock. */
+  /** When the reader last polled, on the monotonic clock. */
   askedMs: number;
   readonly #clock: Clock;
   readonly #parts: Uint8Array[] = [];
@@ -183,7 +186,7 @@ export class Feed<Filter> {
     if (this.#bytes + bytes.length > WAITING_BYTES_MAX) return;
     this.#parts.push(bytes);
     this.#bytes += bytes.length;
-    // One answer has everything of a turn.
+    // Respond at the end of the turn, so that one response carries all the data of this turn.
     if (this.#parts.length === 1 && this.#question !== undefined) this.#clock.endOfTurn(() => this.#answer());
   }
 

@@ -61,7 +61,10 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands("server", [], [aclCommand(() => NAMED_COMMANDS, findCommand)]),
 ];
 
-/** As rules of users name them. A command with subcommands is its own help. */
+/**
+ * All commands and subcommands that ACL rules can name. The entry of a command with subcommands stands for
+ * its HELP subcommand.
+ */
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [
   command,
   ...command.subcommands.values(),
@@ -73,7 +76,7 @@ interface Entry {
   readonly name: Uint8Array;
 }
 
-/** By hash of the name, so that finding a command makes no string. */
+/** The commands by a hash of their name, so that a lookup allocates no string. */
 const BY_HASH = new Map<number, Entry>();
 for (const command of COMMANDS) {
   const name = Buffer.from(command.name);
@@ -90,9 +93,10 @@ export function findCommand(name: Uint8Array): Command | undefined {
   return entry !== undefined && isSameWord(entry.name, name) ? entry.command : undefined;
 }
 
-/** The error for an unknown command. The blank at its end is Redis' own. */
+/** The error for an unknown command. It ends with a space, as in Redis. */
 export function unknownCommand(sent: Arguments): string {
-  // Each argument takes at least three of the 128 characters.
+  // The error shows 128 characters of arguments, and each argument takes at least three, so 64 arguments are
+  // enough.
   const args = withoutMarkedSecrets(sent.slice(0, 64));
   const name = shownText(args[0]!);
   let shown = "";
@@ -106,14 +110,14 @@ const POST = Buffer.from("post");
 const HOST = Buffer.from("host:");
 
 /**
- * Whether a command is a line of HTTP. A malicious web page can make a browser send one, so nothing behind it
- * may be run.
+ * Whether a command is a line of HTTP. A malicious web page can make a browser send one, so the connection
+ * must not run any command that follows.
  */
 export function isHttp(name: Uint8Array): boolean {
   return isSameWord(POST, name) || isSameWord(HOST, name);
 }
 
-/** The same for upper and lower case. */
+/** A case-insensitive hash of a command's name. */
 function hashOf(name: Uint8Array): number {
   let hash = name.length;
   for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + (name[i]! | 0x20)) | 0;

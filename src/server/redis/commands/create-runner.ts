@@ -17,14 +17,14 @@ import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * An answer such as PUBSUB CHANNELS can be expensive, so it is charged enough to make the script's meter read
- * the clock.
+ * The work that a script is charged for a command with an `answer`. Commands such as PUBSUB CHANNELS can be
+ * expensive, so the charge is large enough to make the `WorkMeter` check the time limit.
  */
 const ANSWER_BYTES = 256 * 1024;
 
 /**
- * The runner for the shards of a node. It shares cursors, monitors and statistics with the node's
- * connections.
+ * Creates the runner that executes Redis commands on this node's replicas. It shares cursors, monitors and
+ * statistics with the node's connections.
  */
 export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): CommandRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
@@ -35,7 +35,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     cursors,
     features: server.features,
     scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
-    // Nodes that start in the same millisecond must not share a sequence.
+    // Nodes that start in the same millisecond must not get the same random numbers.
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,
     pausedBytesMax: server.limits.heldBytesMax / 2,
@@ -68,8 +68,8 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
 }
 
 /**
- * Lets scripts call the commands that have an `answer`. MULTI does not send them to the leader; see
- * `mixed-block.ts`.
+ * Lets scripts call a command that has an `answer` function, which replies from the node's own state. In a
+ * MULTI block, such a command runs on the client's node instead; see `mixed-block.ts`.
  */
 function withAnswers(command: Command, server: ServerContext): Command {
   const { answer } = command.row;

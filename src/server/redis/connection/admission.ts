@@ -13,7 +13,10 @@ import { PendingCommand } from "./pending-command.ts";
 import { isLocalInMulti, type QueuedCommands } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 
-/** What a RESP2 client with subscriptions may send: it would take any other reply for a message. */
+/**
+ * The commands that a RESP2 client may send while it has subscriptions. It would mistake the reply to any
+ * other command for a published message.
+ */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 
 /**
@@ -31,7 +34,10 @@ export class Admission {
     this.#replies = replies;
   }
 
-  /** Returns the command to run; `undefined`: it has got its reply. */
+  /**
+   * Returns the command to run, or `undefined` if the command was rejected, redirected or queued, and so
+   * already has its reply.
+   */
   admit(container: Command, args: Arguments): PendingCommand | undefined {
     const { server, transaction, redirects } = this.#client;
     const command = commandIn(container, args);
@@ -48,13 +54,13 @@ export class Admission {
     return undefined;
   }
 
-  /** Rejects a command that has waited in vain for the node to start. */
+  /** Rejects a command that has timed out while waiting for the node to start. */
   giveUp(container: Command, args: Arguments): void {
     this.reject(LOADING);
     guardState(this.#client, { command: commandIn(container, args), args }, LOADING);
   }
 
-  /** Replies with an error to the next command. After MULTI, that makes EXEC fail. */
+  /** Replies with an error to the next command. Inside a MULTI block, the error also makes EXEC fail. */
   reject(error: string): void {
     const { transaction } = this.#client;
     if (transaction !== undefined) transaction.isAborted = true;
@@ -130,7 +136,10 @@ export class Admission {
     else this.reject(error);
   }
 
-  /** A script or a MULTI block counts as a read or write of its whole group. */
+  /**
+   * Creates the `PendingCommand`. For ordering, a script or a MULTI block counts as a read or write of every
+   * key in its group.
+   */
   #describe(command: Command, args: Arguments): PendingCommand {
     const { transaction, watched } = this.#client;
     const pending = new PendingCommand(command, args);

@@ -8,13 +8,14 @@ import { failureResponse } from "../../../net/request-failure.ts";
 interface Execution {
   readonly client: ReplySink & { fail(position: number, error: unknown): void };
   readonly position: number;
-  /** One of the command's requests has succeeded. */
+  /** Whether one of the command's requests has succeeded. */
   hasResult?: boolean;
 }
 
 /**
- * Reports an exception to the command that caused it. Commands continue in callbacks, which shards and the
- * event loop call. So commands get a handler and a clock that remember which command a callback belongs to.
+ * Reports an exception to the command that caused it. Commands continue in callbacks, which replicas and the
+ * event loop call. So this class gives commands a `handler` and a `clock` that remember which command a
+ * callback belongs to.
  */
 export class CommandGuard {
   readonly handler: RequestHandler;
@@ -31,7 +32,8 @@ export class CommandGuard {
       countError: (error) => handler.countError?.(error),
       execute: (request, sink, requestId, routing) => {
         const execution = this.#current;
-        // A connection catches the exceptions of its own `reply`.
+        // No wrapper is needed outside of a command, or if the sink is the connection, whose `reply` catches
+        // its own exceptions.
         if (execution === undefined || sink === execution.client) {
           handler.execute(request, sink, requestId, routing);
           return;
@@ -45,8 +47,8 @@ export class CommandGuard {
           else execution.hasResult = true;
           callback(id, response);
         };
-        // Withdrawing the rest of a write would leave it applied in part. A read may also serve other
-        // clients.
+        // Withdraw only a write, and only while none of the command's requests has succeeded, or the command
+        // would be applied in part. A read is never withdrawn, because other clients may share it.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
           !execution.hasResult &&
@@ -68,7 +70,9 @@ export class CommandGuard {
     };
   }
 
-  /** Runs a step of a command, within the limits of work. */
+  /**
+   * Runs one synchronous part of a command under the `WorkMeter`'s limits. An exception fails the command.
+   */
   run(execution: Execution, step: () => void | Promise<void>): void {
     const outer = this.#current;
     this.#current = execution;
@@ -77,7 +81,7 @@ export class CommandGuard {
       if (result instanceof Promise)
         result.catch((error: unknown) => execution.client.fail(execution.position, error));
     } catch (error) {
-      // An outer step of the same command must not continue either.
+      // If this `run` is nested in another one of the same command, rethrow, so that the outer one stops too.
       if (outer === execution) throw error;
       execution.client.fail(execution.position, error);
     } finally {

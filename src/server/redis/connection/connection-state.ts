@@ -1,7 +1,8 @@
 /**
- * Protects the commands that set a connection's state from temporary failures. Redis has none for them, so
- * clients pipeline further commands or ignore the error. Those commands would then run in the wrong database,
- * as another user, or unguarded.
+ * Protects the commands that set a connection's state from temporary failures. In Redis, commands such as
+ * SELECT, AUTH and WATCH never fail temporarily, so clients send further commands without checking the reply.
+ * After a failure, those further commands would run in the wrong database, as another user, or without their
+ * WATCH.
  */
 import { INTERNAL_MESSAGE } from "../../../../protocol/resp/single-command.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -53,7 +54,8 @@ export function guardState(
     context.quit();
     return;
   }
-  // After a closed connection, a client could resend the rest of its transaction without WATCH.
+  // Closing the connection is not safe here, because the client could reconnect and send the rest of its
+  // transaction without WATCH. Watch the keys without a token instead, so that EXEC fails.
   const { database, watched } = context;
   for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

@@ -36,7 +36,10 @@ import { ScatterGather } from "./scatter-gather.ts";
 import type { Route, Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
 
-/** The step of an EXEC that stays pending only for the local commands of its block. */
+/**
+ * Marks an EXEC that sends nothing to a leader, and stays pending only until the local commands of its block
+ * have run.
+ */
 const NO_STEP: Arguments = [];
 const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
@@ -100,7 +103,7 @@ export class Dispatcher implements ReplySink {
     if (!pending.isDone) this.#scheduler.track(pending, route);
   }
 
-  /** Sends the next pipeline of each group that has none in flight. */
+  /** Sends the next pipeline of each `GroupQueue` that has none in flight. */
   readonly flush = (): void => {
     this.#isFlushScheduled = false;
     while (this.#scheduler.hasPipeline) {
@@ -143,7 +146,7 @@ export class Dispatcher implements ReplySink {
     guard.later(this.flush);
   }
 
-  /** See `CommandContext.translate`. `expectedBytes`: see `ScatterGather`. */
+  /** See `CommandContext.translate`, and `ScatterGather` for `expectedBytes`. */
   sendParts(translate: Translate, args: Arguments, position: number, expectedBytes = 0): void {
     const client = this.#client;
     const pending = this.#replies.pendingAt(position);
@@ -184,8 +187,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Replies with an error for an exception. `pipeline`: the commands that share the request of the one at
-   * `position`.
+   * Turns an exception into an error reply for the command at `position`, or for all commands of `pipeline`
+   * if they share one request.
    */
   fail(
     position: number,
@@ -202,7 +205,8 @@ export class Dispatcher implements ReplySink {
     const { position } = exec;
     new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
       const command = commandIn(findCommand(args[0]!)!, args);
-      // The command may send a request of its own at this position.
+      // Forget the request of EXEC, because the local command may send its own request under the same
+      // position.
       exec.pipeline = undefined;
       exec.read = undefined;
       this.#guard(position, () => command.run!(this.#client, args, position));
@@ -213,7 +217,10 @@ export class Dispatcher implements ReplySink {
     this.#client.server.guard.run({ client: this, position }, work);
   }
 
-  /** Sets the step of EXEC, a script or another command with several keys, or replies if it has none. */
+  /**
+   * Builds `pending.step` for EXEC, a script or another command with several keys. If there is nothing to
+   * send, for example after an error, writes the reply instead.
+   */
   #prepare(pending: PendingCommand): void {
     const client = this.#client;
     const { command, args, keys } = pending;
@@ -267,7 +274,10 @@ export class Dispatcher implements ReplySink {
     this.send(complete, pending.position);
   }
 
-  /** Handles an error for a whole request, of which nothing was executed. `false`: the error is final. */
+  /**
+   * Sends a command again in another form, if the leader has refused its whole request without executing
+   * anything. Returns `false` if the error is final.
+   */
   #resend(pending: PendingCommand, error: ErrorName): boolean {
     const { command, pipeline, read } = pending;
     if (pipeline === undefined) return false;
@@ -281,8 +291,8 @@ export class Dispatcher implements ReplySink {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
-      // A split that this node does not know of may have separated the keys. Neither the coordinator nor the
-      // parts, which use one shard each, depend on that knowledge.
+      // A split that this node does not know of may have separated the keys. Use the coordinator, or else
+      // send one request per shard: both work without knowing the new groups.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
@@ -290,8 +300,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Handles a request that has exceeded a limit. Whether a command succeeds must not depend on the others of
-   * its pipeline.
+   * Handles a request that has exceeded a size limit, and returns `false` if the error is final. The first
+   * command is retried alone, because its success must not depend on the other commands of its pipeline.
    */
   #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
     if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
@@ -306,13 +316,16 @@ export class Dispatcher implements ReplySink {
     return true;
   }
 
-  /** Sends a step to the coordinator instead. It keeps its place among the connection's commands. */
+  /**
+   * Sends a step to the coordinator instead of its group. The step keeps its place among the connection's
+   * commands.
+   */
   #coordinate(pending: PendingCommand): void {
     pending.plan = "coordinated";
     this.#sendCall([pending], false);
   }
 
-  /** Sends a step again, in parts. */
+  /** Sends a failed step again as separate native requests (the plan `parts`). */
   #divide(pending: PendingCommand, expectedBytes: number): void {
     const { command, args, position } = pending;
     pending.pipeline = undefined;
@@ -359,7 +372,8 @@ export class Dispatcher implements ReplySink {
       return;
     }
     if (first.isDivisibleRead && isError(replies[0]!)) {
-      // The command has exceeded a limit of one step. Any other error occurs again in the parts.
+      // The read may have exceeded a limit of one step, so repeat it in parts. If the error has another
+      // cause, the parts report it again.
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       this.#divide(first, VALUE_BYTES_MAX);
       return;
@@ -397,7 +411,8 @@ export class Dispatcher implements ReplySink {
       node: cluster.self,
       client: id,
       leadership: () => {
-        // A new coordinator does not know the waiters that its predecessor was about to register.
+        // The command is repeated when the returned string changes. Include the coordinator, because a new
+        // one does not know the blocked clients that its predecessor was about to register.
         const used = pending.plan === "coordinated" ? [COORDINATOR_SHARD, ...own] : own;
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;

@@ -8,7 +8,7 @@ import { isBefore } from "./reply-position.ts";
 
 const PIPELINE_STEPS_MAX = 1024;
 /**
- * After the leader has ended a pipeline early, the next one has at most this many times the executed steps.
+ * If the leader ends a pipeline early, after n steps, the next pipeline has at most n times this many steps.
  */
 const PIPELINE_GROWTH = 8;
 
@@ -39,8 +39,8 @@ export class GroupQueue {
   }
 
   /**
-   * Takes the next pipeline: a write and what follows it, or else the reads before the first write, which
-   * need not enter the log.
+   * Takes the next pipeline. If the first waiting command is a read, the pipeline ends before the first
+   * write, so that the reads need not enter the log.
    */
   take(): readonly PendingCommand[] {
     const waiting = this.#waiting;
@@ -51,15 +51,17 @@ export class GroupQueue {
   }
 
   /**
-   * Like `take`, but skips the commands of other groups, at each of which the leader would end the pipeline.
-   * A script or transaction may use any key of the former group, so it keeps its place.
+   * Like `take`, for a queue whose group has split. Takes only the commands in the new group of the first
+   * one, because the leader would end the pipeline at any other. No command overtakes a script or MULTI
+   * block, which may use any key of the former group.
    */
   takeAfterSplit(groups: GroupMap): readonly PendingCommand[] {
     const first = this.#waiting[0]!;
     const groupOf = (pending: PendingCommand): number =>
       pending.homeKey === undefined ? pending.groupIn(groups) : SEVERAL_GROUPS;
     const group = groupOf(first);
-    // A separate read must not skip commands, because a long reply waits for all earlier ones.
+    // A pipeline of reads must not skip commands: a long reply cannot finish until all earlier commands have
+    // replied, and the skipped ones would wait for it.
     if (!first.writes || group === SEVERAL_GROUPS) return this.take();
     const pipeline: PendingCommand[] = [];
     for (const pending of this.#waiting) {
@@ -74,7 +76,7 @@ export class GroupQueue {
     return pipeline;
   }
 
-  /** A command of the pipeline in flight has replied. */
+  /** Called when a command of the pipeline in flight has replied. */
   replied(): void {
     this.#inFlight--;
     if (this.#stepsMax < PIPELINE_STEPS_MAX) this.#stepsMax++;
@@ -82,7 +84,7 @@ export class GroupQueue {
 
   /**
    * Puts back the commands of the pipeline in flight that the leader has not executed. Call it before the
-   * others reply.
+   * executed commands reply.
    */
   putBack(rest: readonly PendingCommand[]): void {
     this.#inFlight -= rest.length;
@@ -102,7 +104,8 @@ export class GroupQueue {
         keys += isMultiBlock(pending.step) ? pending.step.commands.length : (pending.keys?.length ?? 1);
         if (weightOf(bytes, keys) > BATCH_WEIGHT_MAX) break;
       }
-      // The leader may ask for the texts.
+      // Count the text of each script once, because the pipeline is sent again with the texts if the leader
+      // lacks one.
       for (const script of pending.scripts) {
         if (named.includes(script)) continue;
         named.push(script);

@@ -16,7 +16,7 @@ const NO_SCRIPTS: readonly Script[] = [];
 
 /** A command from its admission to its reply. */
 export class PendingCommand {
-  /** The subcommand, if the arguments name one. */
+  /** The command, or its subcommand if the arguments name one. */
   readonly command: Command;
   readonly args: Arguments;
   /** The first key among the arguments. */
@@ -32,28 +32,31 @@ export class PendingCommand {
   isDone = false;
   plan: Plan = "local";
 
-  /** These two follow from `command`, except for scripts and EXEC. */
+  /** `isReadOnly` and `access` follow from `command`. For scripts and EXEC, `Admission` adjusts them. */
   isReadOnly: boolean;
   access: Access;
-  /** Set for scripts and EXEC, which may use any key in the group of this one. */
+  /** For a script or EXEC, the key by which it is routed. The step may use any key in that key's group. */
   homeKey: Uint8Array | undefined = undefined;
-  /** Whether such a step may also use keys of other groups, which only its execution reveals. */
+  /**
+   * Whether a script or EXEC may also use keys outside the group of `homeKey`, which only its execution
+   * reveals.
+   */
   mayLeaveGroup = false;
-  /** The Raft group of the keys, once it was needed. */
+  /** The Raft group of the keys, computed on first use by `Scheduler.groupOf`. */
   group: number | undefined = undefined;
   /**
-   * `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator.
-   * `undefined`: the command takes no part in conflicts.
+   * How the command is sent; see `Route` in `scheduler.ts`. It is `undefined` while no `ConflictTracker`
+   * tracks the command.
    */
   route: "direct" | "queued" | "coordinated" | undefined = undefined;
   /**
-   * Set while the command goes to the coordinator only to keep its order. If it exceeds a limit there, its
-   * own group executes it.
+   * Whether the command goes to the coordinator only to stay behind an earlier command that spans groups. If
+   * it exceeds a limit of the coordinator, its own group executes it.
    */
   isGuest = false;
-  /** The hashes of all keys, once a `ConflictTracker` needed them. */
+  /** The hashes of all keys, computed when a `ConflictTracker` first needs them. */
   hashes: readonly number[] | undefined = undefined;
-  /** Set for the EXEC of a block with local commands: all commands of the block. */
+  /** All commands of the MULTI block, if this is an EXEC and some of them run on the client's node. */
   mixedBlock: readonly QueuedCommand[] | undefined = undefined;
 
   /** What a leader executes for this command, its encoded size, and the scripts that it names by hash. */
@@ -63,7 +66,7 @@ export class PendingCommand {
 
   /** How the response to a native request becomes the reply. */
   shape: Shape | undefined = undefined;
-  /** The steps of the call or query in flight, if this command is the first. */
+  /** All commands of the call or query in flight. Set only on the first of them. */
   pipeline: readonly PendingCommand[] | undefined = undefined;
   /** A request that is repeated later if its value does not fit into the output. */
   read: ReadRequest | undefined = undefined;

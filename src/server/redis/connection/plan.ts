@@ -1,16 +1,16 @@
 /**
- * The way of a Redis command through its connection:
+ * The path of a Redis command through its connection:
  *
  *     parse -> admit -> plan -> order -> send -> (router, leader, log) -> reply
  *
  * `RespReader` parses the command, and `Admission` in this folder checks its arguments and permissions.
- * `plan`, in this file, decides where it runs. `Scheduler` holds it back while it could overtake an earlier
- * command on the same keys, and collects the writes to each Raft group in pipelines. `Dispatcher` sends it to
- * the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of the
- * commands.
+ * `plan`, in this file, decides where it runs. `Scheduler` holds the command back while it could overtake an
+ * earlier command on the same keys, and collects the writes to each Raft group in pipelines. `Dispatcher`
+ * sends the command to the router, and turns the response into a reply. `ReplyQueue` writes the replies in
+ * the order of the commands.
  *
- * For example, a client sends this pipeline to a cluster with two groups, where `a` is in one group and `b`
- * in the other:
+ * For example, a client sends these commands at once to a cluster with two groups, where `a` is in one group
+ * and `b` in the other:
  *
  *     HSET a f 1    step     starts a pipeline for the group of `a`
  *     PING          local    answered at once; the reply waits for that of HSET
@@ -21,7 +21,7 @@
  * The leader executes the steps of a call in `src/redis/runner`, and logs their effects. A connection keeps
  * the order of its commands on each key, but not across groups, and a command in parts is not atomic.
  *
- * `quick-get.ts` is the only shortcut: a single node answers a GET before any of this.
+ * `quick-get.ts` is the only shortcut: a single node answers a GET without any of these stages.
  */
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { BATCH_KEYS_MAX, CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
@@ -36,7 +36,7 @@ import type { CommandContext } from "../context.ts";
  * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it
  *   (`src/coordinator`).
  * - `doubleRead`: a read of strings in several groups, which needs no coordinator (`double-read.ts`).
- * - `native`: a step while it is in a pipeline. On its own, the command is sent like `parts`.
+ * - `native`: the command is a step if it shares a pipeline with others. Otherwise it is sent like `parts`.
  * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or
  *   leaderless keyspace serves.
  */
@@ -60,18 +60,19 @@ type Connection = Pick<
 >;
 
 /**
- * Decides where a command runs. It has no side effects. `groups`: the Raft groups of the connection's
- * database.
+ * Decides where a command runs, without side effects. `groups` maps the keys of the connection's database to
+ * Raft groups.
  */
 export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
-  // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster
-  // can't execute.
+  // A command without `translate` can only be a step. If the keyspace or an older cluster cannot execute
+  // steps, the router or the leader refuses it.
   if (command.translate === undefined)
     return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
-  // TYPE and MEMORY USAGE have both forms. Their translations know only strings, so they run as steps.
+  // TYPE and MEMORY USAGE have both `execute` and `translate`. Their translations know only strings, so they
+  // run as steps.
   if (command.execute !== undefined) return "step";
   // SCAN and KEYS read page by page.
   if (command.row.keys === undefined && !command.isWrite) return "parts";
@@ -89,8 +90,8 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   // a write and its reply together.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
-  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for
-  // the scripts of other groups.
+  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and it does not wait
+  // for the scripts of other groups.
   return "native";
 }
 
@@ -125,9 +126,9 @@ function spansGroups(
 }
 
 /**
- * The plan of a command such as MGET or MSET whose keys span groups. It stays atomic where possible. It is
- * divided into parts for a cluster client, which expects that, and for a stale read, which is not atomic
- * anyway.
+ * The plan of a command such as MGET or MSET whose keys span groups. The command stays atomic where possible.
+ * It is divided into parts for a Redis Cluster client, which expects no atomicity across slots, and for a
+ * stale read, which is not atomic anyway.
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";
@@ -137,8 +138,8 @@ function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
 }
 
 /**
- * At feature level 2, a read of several keys in one group is the only translatable command that becomes a
- * step.
+ * Plans a command with `translate` when `sendsPipelines` is false. The command is sent in parts, except that
+ * at feature level 2 a read of several keys in one group becomes a step.
  */
 function planWithoutPipelines(pending: Admitted, { database, server }: Connection, groups: GroupMap): Plan {
   const { command, keys = [] } = pending;

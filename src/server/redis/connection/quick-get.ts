@@ -1,7 +1,7 @@
 /**
- * The short way of a GET. A single node has most values at hand, and then a GET needs nothing of what other
- * commands do: arguments, a position for a later reply, a place behind writes of its key. In a pipeline that
- * saves a fifth of its processor time in the node.
+ * The fast path of GET. A single node can answer most reads synchronously. Such a GET needs no argument
+ * array, no position in the reply queue and no ordering after earlier writes. For pipelined GETs, that saves
+ * a fifth of the node's CPU time.
  */
 import type { Get } from "../../../../protocol/messages.ts";
 import type { RespReader, RespWriter } from "../../../../protocol/resp/resp.ts";
@@ -18,14 +18,17 @@ interface QuickClient extends ConnectedClient {
 }
 
 export const GET = findCommand(utf8("get"))!;
-/** Used again by each GET: it is answered at once. */
+/** One request object serves every GET, which is safe because each is answered synchronously. */
 const request: { -readonly [Field in keyof Get]: Get[Field] } = {
   kind: "get",
   key: new Uint8Array(0),
   consistency: "linearizable",
 };
 
-/** Answers the client's next command. `false`: it is no GET, or it has to go the usual way. */
+/**
+ * Answers the client's next command if it is a GET that can take the fast path. Otherwise returns `false`,
+ * and consumes no input.
+ */
 export function answerGet(client: QuickClient, writer: RespWriter): boolean {
   const { connection, input, server } = client;
   const isPlain = client.transaction === undefined && client.database === undefined && !client.isSubscribed;
@@ -47,7 +50,10 @@ export function answerGet(client: QuickClient, writer: RespWriter): boolean {
   return true;
 }
 
-/** Whether something has to see each command before it runs. */
+/**
+ * Whether access control, MONITOR, CLIENT PAUSE or `keymiss` events need to see each command, which rules out
+ * the fast path.
+ */
 function isWatched({ access, keyEvents, monitors, pause }: ServerContext): boolean {
   return !access.isOpen || monitors.areWatching || pause.isActive || keyEvents.wantsMisses;
 }

@@ -8,28 +8,32 @@ export interface OrderedRead {
   readonly group: number;
   previous: OrderedRead | undefined;
   next: OrderedRead | undefined;
-  /** The response came before that of `previous`, and was dropped. */
+  /**
+   * Whether the response arrived before that of `previous` and was dropped, so that the read must be sent
+   * again.
+   */
   mustRepeat: boolean;
 }
 
 /**
- * Repeated reads may overtake each other again, so repeating all of them at once could take quadratic time.
- * With this limit, the number in flight doubles with each round trip while they stay in order.
+ * The maximum number of dropped reads that each reply sends again. Repeated reads may overtake each other
+ * again, so repeating all at once could take quadratic time. With this limit, the number in flight doubles
+ * with each round trip while they stay in order.
  */
 const REPEATS_PER_REPLY = 2;
 /**
- * While a read waits, this many may overtake it. If it waits for the disk, their own data is fetched
- * meanwhile.
+ * The number of dropped responses at which the connection stops taking new commands. Some overtaking is
+ * useful: while one read waits for the disk, the later reads fetch their own data.
  */
 const DROPPED_MAX = 256;
 
 /**
- * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in
- * order, so they are sent without waiting. If one is postponed or retried, the responses that overtake it are
- * dropped, and those reads are repeated after it.
+ * Keeps the pipelined reads of one connection monotonic: a later read must not return older data than an
+ * earlier one. A group usually executes reads in order, so they are sent without waiting. If one read is
+ * postponed or retried, the responses that overtake it are dropped, and those reads are repeated after it.
  */
 export class ReadOrder {
-  /** By group. */
+  /** The last read in flight of each group, which is the tail of that group's linked list. */
   readonly #newest: (OrderedRead | undefined)[] = [];
   readonly #repeat: (read: OrderedRead) => void;
   #dropped = 0;
@@ -38,14 +42,14 @@ export class ReadOrder {
     this.#repeat = repeat;
   }
 
-  /** While true, many reads are still to be repeated, and a new one would only join them. */
+  /** Whether so many reads wait to be repeated that the connection should send no new ones. */
   get isRepeating(): boolean {
     return this.#dropped >= DROPPED_MAX;
   }
 
   /**
-   * A queued read may be sent after later ones. It must not wait for them, because their replies wait for its
-   * own.
+   * Inserts a read in the order of positions, and not of sending. A read from a `GroupQueue` may be sent
+   * after later reads. Waiting for those would deadlock, because their replies wait for its reply.
    */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
     let previous = this.#newest[group];
@@ -61,7 +65,10 @@ export class ReadOrder {
     return read;
   }
 
-  /** Whether the response that has arrived may be used. */
+  /**
+   * Whether the response to `read` may be used. If an earlier read is still in flight, marks `read` for
+   * repetition and returns `false`.
+   */
   accepts(read: OrderedRead): boolean {
     if (read.previous === undefined) return true;
     read.mustRepeat = true;
@@ -69,7 +76,7 @@ export class ReadOrder {
     return false;
   }
 
-  /** The command of `read` has replied. */
+  /** Removes a read whose command has replied, and repeats some of the dropped reads that follow it. */
   remove({ previous, next, group }: OrderedRead): void {
     if (next === undefined) this.#newest[group] = previous;
     else next.previous = previous;

@@ -49,13 +49,13 @@ export interface RedisConnectionServer extends ClientServer {
  * never replies MOVED.
  */
 export interface RedisPreset {
-  /** Already authenticated. */
+  /** The user, whom the HTTP server has already authenticated. */
   readonly user: string;
   readonly database: Keyspace | undefined;
   readonly readsStale: boolean;
 }
 
-/** One Redis client and its state. `plan.ts` describes the way of its commands. */
+/** One Redis client and its state. `plan.ts` describes the path of its commands. */
 export class RedisConnection implements ConnectionProtocol, Client {
   readonly connection: BufferedConnection;
   readonly protocolName = "Redis";
@@ -87,7 +87,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
    * change meanwhile.
    */
   #blocked: Arguments | undefined;
-  /** While a command waits for the node to start: until when, and the timer of the next attempt. */
+  /**
+   * Set while a command waits for the node to start. It holds the end of the wait, and the timer of the next
+   * attempt.
+   */
   #startWait: { readonly untilMs: number; readonly timer: Timer } | undefined;
   #lastCommand: Command | undefined;
 
@@ -123,7 +126,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.redirects = false;
   }
 
-  // What `BufferedConnection` needs.
+  // The members that `BufferedConnection` calls.
 
   get isBlocked(): boolean {
     return this.#blocked !== undefined;
@@ -242,13 +245,17 @@ export class RedisConnection implements ConnectionProtocol, Client {
   #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
     if (reads !== true) return false;
-    // Even a read-only function may change its variables, so it should not run twice.
+    // Even a read-only function may change its library's variables. So wait while `ReadOrder` is likely to
+    // run the function twice.
     return (
       (isReadOnly && this.#dispatcher.mayRepeatRead) || !this.server.functions.isReadyFor(args, this.#resume)
     );
   }
 
-  /** A blocking command is not counted, because it may stay in flight for any time. */
+  /**
+   * Whether a write has to wait for room at the `WriteGate`. The gate does not count a blocking command,
+   * which may stay in flight indefinitely.
+   */
   #waitsForRoom(pending: PendingCommand): boolean {
     if (!pending.writes) return false;
     pending.admittedBytes = REQUEST_BYTES + sizeOfStep(pending.args) + (this.transaction?.bytes ?? 0);
@@ -258,7 +265,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   readonly #resume = (): void => this.connection.queueFlush();
 
-  /** The commands of a MULTI block count when EXEC runs them. */
+  /**
+   * Offers the command to the `RequestSampler`. The commands of a MULTI block are offered when EXEC runs
+   * them.
+   */
   #sample({ command, args }: PendingCommand): void {
     const { sampler } = this.server;
     if (sampler.isDue()) recordCommand(sampler, command, args, this);
@@ -311,7 +321,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (this.#scheduler.hasPipeline) this.server.guard.later(this.#dispatcher.flush);
   }
 
-  // What commands need.
+  // The members that commands call.
 
   get protocolVersion(): 2 | 3 {
     return this.#replies.writer.protocolVersion;

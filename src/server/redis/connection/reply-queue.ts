@@ -12,18 +12,24 @@ import { POSITION_MASK } from "./reply-position.ts";
 export interface ReplyQueueDependencies {
   readonly limits: ServerLimits;
   readonly times: { countError(text: string): void };
-  /** Shared by all connections, and empty between uses. Replies are written here before their turn. */
+  /**
+   * A buffer for a reply that must wait for earlier replies. All connections share the buffer, which is empty
+   * between uses.
+   */
   readonly scratch: ByteWriter;
   scratchWriter(protocolVersion: 2 | 3): RespWriter;
 }
 
 interface Entry {
-  /** `undefined` for a command that is not run, or has replied. */
+  /**
+   * The command that awaits this reply. It is `undefined` after the reply, and for a command that was
+   * rejected or queued by MULTI.
+   */
   pending: PendingCommand | undefined;
   isSuppressed: boolean;
-  /** A reply that is complete before its turn. */
+  /** A complete reply that waits for earlier replies. */
   early: Uint8Array | undefined;
-  /** A long list that is not completely written. */
+  /** A long reply, such as a large array, that is written in parts and is not finished. */
   list: LongReply | undefined;
   /** Called when the reply is in the output, before any later one. */
   onWritten: (() => void) | undefined;
@@ -34,7 +40,7 @@ const NO_BYTES = new Uint8Array(0);
 /**
  * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command
  * has a position. The reply at the oldest position is written straight to the output, and a later one is
- * buffered until its turn.
+ * buffered until all earlier replies are written.
  */
 export class ReplyQueue {
   /** Writes to the connection's output. */
@@ -52,9 +58,12 @@ export class ReplyQueue {
   #mode: "on" | "off" | "skip" = "on";
 
   #earlyBytes = 0;
-  /** Most replies to a pipeline of writes are equal, and share their bytes. */
+  /**
+   * The last buffered reply. The next one shares its bytes if they are equal, as most replies to pipelined
+   * writes are.
+   */
   #lastEarly: Uint8Array | undefined;
-  /** What commands hold for replies that they have not written yet. */
+  /** The bytes that commands have reserved for replies that they have not written yet. */
   #reservedBytes = 0;
 
   /** The writer between `begin` and `end`, and its state at `begin`. */
@@ -65,7 +74,7 @@ export class ReplyQueue {
   /** Set by `capture`. */
   #captured: { readonly position: number; readonly take: (reply: Uint8Array) => void } | undefined;
 
-  /** A list is partly written, so pushed messages wait in `#pushes`. */
+  /** Whether a long reply is partly written. Meanwhile, pushed messages wait in `#pushes`. */
   #isListOpen = false;
   #pushes: Uint8Array[] = [];
   #pushedBytes = 0;
@@ -117,12 +126,12 @@ export class ReplyQueue {
     return position;
   }
 
-  /** `undefined`: the command has replied. */
+  /** Returns the command at `position`, or `undefined` if it has replied. */
   pendingAt(position: number): PendingCommand | undefined {
     return this.#awaitsReply(position) ? this.#entry(position).pending : undefined;
   }
 
-  /** Tests the commands that have not replied, newest first. */
+  /** Whether any command that has not replied matches. The newest is tested first. */
   some(matches: (pending: PendingCommand) => boolean): boolean {
     for (let i = this.#length - 1; i >= 0; i--) {
       const { pending } = this.#entry(this.#head + i);
@@ -154,7 +163,10 @@ export class ReplyQueue {
     return writer;
   }
 
-  /** A second reply at one position is dropped: a command that has failed may still get responses. */
+  /**
+   * Completes the reply that `begin` has started. A second reply at the same position is dropped, because a
+   * command that has failed may still get responses.
+   */
   end(position: number): void {
     const writer = this.#current;
     if (writer === undefined) assert(false, "a reply is ended that is not being written");
@@ -204,7 +216,7 @@ export class ReplyQueue {
     this.end(position);
   }
 
-  /** Replies with a list. A long one is written in steps, by `continueList`. */
+  /** Replies with a list. A long one is written in parts, by `continueList`. */
   list(position: number, list: LongReply): void {
     const isWhole = list.isShort || this.#captured?.position === position;
     if (isWhole || !this.#awaitsReply(position) || !this.#isWanted(position)) {
@@ -218,7 +230,7 @@ export class ReplyQueue {
     }
   }
 
-  /** Writes a step of the oldest reply, if that is a long list and the client has read enough. */
+  /** Writes the next part of the oldest reply, if that is a long list and the client has read enough. */
   continueList(): void {
     const entry = this.#entry(this.#head);
     const { list } = entry;
@@ -262,8 +274,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Called with each response to `read`. Returns whether its value does not fit now, so that `repeatReads`
-   * will send it again.
+   * Called with each response to `read`. Returns `true` if the value does not fit into the output;
+   * `repeatReads` then repeats the read later.
    */
   defers(position: number, read: ReadRequest, value: Uint8Array | undefined): boolean {
     this.#deferred.answered(position);
@@ -283,7 +295,10 @@ export class ReplyQueue {
     }
   }
 
-  /** Early replies do not count against the oldest command, because they wait for it. */
+  /**
+   * Whether the output has room for the reply at `position`. Buffered replies do not count against the oldest
+   * command, because they cannot be sent before its reply.
+   */
   #hasRoom(position: number): boolean {
     const ahead = this.#connection.unreadBytes + this.#deferred.expectedBytes;
     return ahead + (position === this.#head ? 0 : this.#earlyBytes) <= this.#deps.limits.replyBytesPause;

@@ -11,8 +11,8 @@ import type { ReplyQueue } from "./reply-queue.ts";
  * How a command is sent:
  *
  * - `direct`: at once, in a request of its own.
- * - `lone`: like `direct`, but no other command is pending or has arrived, so its keys need not be tracked
- *   yet.
+ * - `lone`: like `direct`, for the connection's only command. Its keys need not be tracked until another
+ *   command arrives.
  * - `queued`: through the queue of its Raft group, in a pipeline with its neighbors.
  * - `coordinated`: through the queue for the coordinator.
  */
@@ -24,27 +24,27 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * Decides when the commands of one connection are sent, so that they take effect on each key in their order.
  * Requests in flight may overtake each other, for example when one of them is retried after a failover.
- * Sending one command at a time would be correct, but would cost a commit for each command of a pipeline.
+ * Sending one command at a time would be correct, but would cost a commit for each command.
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that
  * depends on a queued write. Every other command is sent directly, once no pending command conflicts with it.
  * A lone command needs neither a queue nor a record of its keys, and gets them only if another command
  * arrives before its reply.
  *
- * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins
- * that queue if it suits the coordinator. Otherwise the queues wait for each other where their commands may
- * share a key. `ReadOrder` orders only the reads of one group, so a read across groups and other reads of its
- * keys wait for each other too.
+ * Steps across groups have one more queue, for the coordinator. A command that depends on such a step joins
+ * that queue if `suitsCoordinator` allows it. Otherwise the queues wait for each other where their commands
+ * may share a key. `ReadOrder` orders only the reads of one group, so a read across groups and other reads of
+ * its keys wait for each other too.
  *
- * A script goes to the group of its declared keys, and from there to the coordinator if it needs more. While
- * a script that may do so is pending, the connection sends nothing to other groups.
+ * A script goes to the group of its declared keys, and from there to the coordinator if it uses keys of other
+ * groups. While a script that may use such keys is pending, the connection sends nothing to other groups.
  *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for
  * them. That queue still works, because each pipeline goes to the group of its first key, whose leader ends
- * it before the first step of another group.
+ * the pipeline before the first step of another group.
  */
 export class Scheduler {
-  /** Changes only while no command is pending. */
+  /** Whether writes go through a `GroupQueue`. The value changes only while no command is pending. */
   usesQueues = false;
   readonly #client: Pick<CommandContext, "database" | "server">;
   readonly #replies: ReplyQueue;
@@ -53,22 +53,25 @@ export class Scheduler {
   #coordinated: ConflictTracker | undefined;
   /**
    * How many commands in the coordinator's queue really span groups. Other commands may join the queue only
-   * while there is such a command. Otherwise each could follow the one before it, and the queue might never
-   * drain.
+   * while there is such a command. Without this rule, a chain of dependent single-group commands could keep
+   * using the coordinator forever.
    */
   #spanning = 0;
   /** The direct reads that span groups. */
   #spanningReads: Set<PendingCommand> | undefined;
   /**
-   * How many direct and queued commands may turn out to need keys of other groups, and the one group to which
-   * they were all sent.
+   * `#mayLeave` counts the pending direct and queued commands with `mayLeaveGroup`. All of them were sent to
+   * the group `#soleGroup`.
    */
   #mayLeave = 0;
   #soleGroup = 0;
-  /** By group, and then the coordinator's. A queue exists while it has commands. */
+  /**
+   * The queues, indexed by group, followed by the coordinator's queue. A queue exists only while it has
+   * commands.
+   */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
-  /** Changes only while no command is pending. */
+  /** The map that the pending commands were planned with. It is replaced only while no command is pending. */
   #groups = ONE_GROUP;
   #waitingBytes = 0;
   /** The command that all later ones wait for. */
@@ -95,8 +98,9 @@ export class Scheduler {
   }
 
   /**
-   * How to send the connection's next command; `undefined`: it must wait. `groups`: those that it was planned
-   * with. `isLast`: nothing follows it in the input. There must be no barrier.
+   * Returns how to send the connection's next command, or `undefined` if it must wait. `groups` is the map
+   * that it was planned with, and `isLast` says that no input follows it. Do not call this while `hasBarrier`
+   * is true.
    */
   routeOf(next: PendingCommand, groups: GroupMap, isLast: boolean): Route | undefined {
     const isAlone = this.#replies.isEmpty;
@@ -196,7 +200,10 @@ export class Scheduler {
     }
   }
 
-  /** Records the lone command in flight as if it had been the first of a pipeline. */
+  /**
+   * Starts tracking the lone command in flight, because another command has arrived. A write that could have
+   * been queued becomes its queue's pipeline in flight.
+   */
   #adopt(lone: PendingCommand): void {
     this.#lone = undefined;
     if (lone.writes && (lone.plan === "coordinated" || this.#canQueue(lone))) {
@@ -267,8 +274,9 @@ function goesToGroups({ route }: PendingCommand): boolean {
 }
 
 /**
- * Whether the coordinator may execute a command that does not need it. Its limits are lower than those of a
- * group, so it must not get commands such as LRANGE and RENAME, which may read whole collections.
+ * Whether the coordinator may execute a command that does not need it. The coordinator's limits are lower
+ * than those of a group, so it must not get commands such as LRANGE and RENAME, which may read whole
+ * collections.
  */
 function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
   if (plan === "local" || plan === "parts") return false;

@@ -10,12 +10,14 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * The error for keys that one atomic step cannot use: for a cluster client, and below feature level 4. The
- * leader checks again, because this node may not know of a split yet.
+ * Returns an error if one atomic step may not use all `keys`. They must share a shard for a Redis Cluster
+ * client, and also if the database has several groups below feature level 4. The leader checks again, because
+ * this node may not know of a split yet.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
-  // A leaderless keyspace refuses every atomic step, with an error that says so. A hash tag would not help.
+  // A leaderless keyspace refuses every atomic step with its own error. `OTHER_SHARD` would mislead there,
+  // because a hash tag would not help.
   if (database?.colocated || database?.mode === "quorum" || keys.length < 2) return undefined;
   const { shards, cluster } = server;
   if (shards === 0) return LOADING;
@@ -65,7 +67,10 @@ export class DatabaseScope implements Scope {
     return this.node.features.isActive("keyCounters") ? this.listedRanges() : undefined;
   }
 
-  /** The listed shards, in ranges within one group each. `undefined`: the database is leaderless. */
+  /**
+   * Returns `listedShards` as ranges that each lie within one group, or `undefined` if the database is
+   * leaderless.
+   */
   listedRanges(): readonly ShardRange[] | undefined {
     if (this.#database?.mode === "quorum") return undefined;
     return this.node.cluster.groupsOf(this.#database).rangesOf(this.listedShards());

@@ -6,22 +6,19 @@ import type { Command } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { Settings } from "./settings.ts";
 
-/** What is counted of a command. */
+/** The statistics of one command. */
 export interface CommandCount {
   calls: number;
-  /** Replies that are errors. */
+  /** The number of error replies. */
   failed: number;
   /** Calls that were not executed, for example because of a wrong number of arguments. */
   rejected: number;
   microseconds: number;
-  /**
-   * By the exponent of two: calls that took at most that many microseconds, and more than the exponent before
-   * allows.
-   */
+  /** Element `i` counts the calls that took more than 2^(i-1) and at most 2^i microseconds. */
   readonly histogram: Uint32Array;
 }
 
-/** At most how many microseconds the fastest `percent` of the calls took: a power of two. */
+/** Returns a percentile of a command's duration in microseconds, rounded up to a power of two. */
 export function percentile({ calls, histogram }: CommandCount, percent: number): number {
   let left = Math.ceil((calls * percent) / 100);
   const exponent = histogram.findIndex((count) => {
@@ -52,7 +49,7 @@ const SHOWN_BYTES = 128;
 /** The maximum number of samples kept for a latency event. At most one is taken per second. */
 const SAMPLES_MAX = 160;
 /**
- * The maximum number of error codes that are counted by name, because scripts can invent codes. The others
+ * The maximum number of error codes that are counted by name, because scripts can invent codes. Further codes
  * count as ERR.
  */
 const ERROR_CODES_MAX = 128;
@@ -60,26 +57,29 @@ const EXPONENT_MAX = 31;
 
 /**
  * How often commands were called, and how long they took: from the start of a command to its reply. That
- * includes the way to other nodes and the wait for a majority, but not the wait for earlier commands of the
- * connection.
+ * includes the round trip to other nodes and the wait for a majority, but not the wait for earlier commands
+ * of the connection.
  */
 export class CommandTimes {
-  /** All commands that were answered. */
+  /** The number of commands that were answered. */
   total = 0;
-  /** Keys that were read with GET, MGET and STRLEN, and did exist or not. */
+  /**
+   * How many of the keys that GET, MGET and STRLEN have read existed (`hits`), and how many did not
+   * (`misses`).
+   */
   hits = 0;
   misses = 0;
   /** Connections of any protocol that were refused because too many were open. */
   rejectedConnections = 0;
-  /** The most memory that INFO has reported as used. */
+  /** The highest memory use that INFO has reported. */
   memoryPeakBytes = 0;
   /** The number of error replies by their code. */
   readonly errors = new Map<string, number>();
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
   readonly #settings: Settings;
-  /** By name; a subcommand's has its container's before it. */
+  /** The statistics by command name, such as `get` or `client|id`. */
   readonly #counts = new Map<string, CommandCount>();
-  /** The newest first. */
+  /** The slow log, newest first. */
   readonly #slow: SlowCommand[] = [];
   #lastSlowId = -1;
   readonly #turn: TurnClock;
@@ -108,14 +108,14 @@ export class CommandTimes {
   }
 
   /**
-   * When a command starts that is run now: at the end of the one before, if that was in this turn of the
-   * event loop.
+   * Returns the start time for a command that runs now. To save a clock reading, this is the end time of the
+   * previous command if that ended in the same turn.
    */
   startMs(): number {
     return this.#turn.nowMs();
   }
 
-  /** A command was answered that started at `startedMs`. */
+  /** Records a command that has replied in the statistics, the slow log and the latency events. */
   answered(
     command: Command,
     args: Arguments,
@@ -123,7 +123,7 @@ export class CommandTimes {
     startedMs: number,
     hasFailed: boolean,
   ): void {
-    // Many commands of earlier turns may be answered together.
+    // Commands that started in earlier turns are often answered together, so they share one clock reading.
     const endedMs = startedMs < this.#turn.firstMs ? this.#turn.nowMs() : this.#turn.look();
     const ms = endedMs - startedMs;
     const microseconds = Math.max(0, Math.round(ms * 1000));
@@ -146,14 +146,14 @@ export class CommandTimes {
     if (hasFailed) count.failed++;
   }
 
-  /** `text`: an error reply, or at least its beginning. */
+  /** Counts an error reply by its code. `text` is the reply, or at least its beginning. */
   countError(text: string): void {
     const found = /^\w{1,32}(?= )/.exec(text)?.[0] ?? "ERR";
     const code = this.errors.has(found) || this.errors.size < ERROR_CODES_MAX ? found : "ERR";
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 
-  /** A key was read. */
+  /** Counts the read of a key as a hit or a miss. */
   lookedUp(exists: boolean): void {
     if (exists) this.hits++;
     else this.misses++;

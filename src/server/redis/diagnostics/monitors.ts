@@ -21,17 +21,19 @@ export interface MonitoredClient {
   readonly database: { readonly name: string } | undefined;
 }
 
-/** What a monitor shows: globs. Without one, everything. */
+/**
+ * The glob patterns that a command must match for a monitor to show it. An absent pattern matches everything.
+ */
 interface Filter {
   /** The name of the command. */
   readonly COMMAND?: Uint8Array;
-  /** One of its keys. */
+  /** Any one of the command's keys. */
   readonly MATCH?: Uint8Array;
   /** The address of the client. */
   readonly CLIENT?: Uint8Array;
 }
 
-/** The filter that the arguments behind MONITOR stand for; `undefined`: they are not valid. */
+/** Parses the arguments of MONITOR. Returns `undefined` if they are invalid. */
 export function filterOf(options: Arguments): Filter | undefined {
   const filter: Record<string, Uint8Array> = {};
   for (let i = 0; i < options.length; i += 2) {
@@ -74,7 +76,10 @@ export class Monitors {
     return this.#own.has(subscriber);
   }
 
-  /** Shows commands to `subscriber`. `ready` is called once all nodes that are up take part. */
+  /**
+   * Shows commands to `subscriber`. `ready` is called once all nodes that are up have been asked for their
+   * commands.
+   */
   add(subscriber: Subscriber, options: Arguments, filter: Filter, ready: () => void): void {
     this.remove(subscriber);
     const id = `${this.#server.cluster.self}/${++this.#lastId}`;
@@ -82,7 +87,7 @@ export class Monitors {
       this.#push(subscriber, lines),
     );
     this.#own.set(subscriber, { filter, others });
-    // Cluster clients ask each node themselves.
+    // A Redis Cluster client sends MONITOR to each node itself, so it gets only this node's commands.
     if (this.#server.redirect === "moved") ready();
     else others.start(ready);
   }
@@ -93,8 +98,8 @@ export class Monitors {
   }
 
   /**
-   * A client has sent a command. Only to be called if `areWatching`. The filters of all monitors share the
-   * limit of a command.
+   * Shows a client's command to the monitors whose filters match. Call this only if `areWatching`. Matching
+   * all filters may take as much CPU time as one command; after that, the remaining monitors are skipped.
    */
   show(command: Command, args: Arguments, client: MonitoredClient): void {
     try {
@@ -121,7 +126,7 @@ export class Monitors {
     });
   }
 
-  /** The user of a monitor may have lost its permission since it sent MONITOR. */
+  /** Sends lines to a monitor, unless its user has lost the permission since it sent MONITOR. */
   #push(subscriber: Subscriber, lines: Uint8Array): void {
     const { access } = this.#server;
     const { user } = subscriber.identity;
@@ -130,7 +135,7 @@ export class Monitors {
       subscriber.push(lines);
   }
 
-  /** Another node asks for the commands that its monitor has not got yet. */
+  /** Answers the poll of a monitor on another node. */
   answer(request: RedisClients, sink: ReplySink, requestId: number): void {
     this.#ofOthers.answer(request, sink, requestId);
   }

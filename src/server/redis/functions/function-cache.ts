@@ -22,18 +22,23 @@ import { askSystemGroup, type SystemClient, validateFeature } from "./system-cli
 export class FunctionCache {
   readonly #server: SystemClient;
   #catalog: FunctionCatalog = { version: "", libraries: [] };
-  /** By the name of a function, in lower case. A library is hashed at its first call. */
+  /**
+   * The library of each function, by the function's name in lower case. `script`, which includes the
+   * library's hash, is computed at the first call.
+   */
   #byFunction = new Map<string, { readonly library: FunctionLibrary; script?: Script }>();
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
   #revocations = 0;
   #isReading = false;
-  /** Why the last read failed. */
+  /** Why the last read of the libraries failed. */
   #failure: string | undefined;
-  /** The commands that wait for a read, each with the function that resumes its connection. */
+  /**
+   * The commands that wait for the libraries to be read, each with the function that resumes its connection.
+   */
   readonly #waiting = new Map<Arguments, () => void>();
   /**
-   * Commands that arrived before a finished read began. They need no lease, which may have ended during a
-   * slow read.
+   * The commands that were already waiting when a completed read of the libraries began. The result is recent
+   * enough for them, even if the lease has expired during a slow read.
    */
   readonly #served = new WeakSet<Arguments>();
 
@@ -54,7 +59,7 @@ export class FunctionCache {
     return leftMs > 0;
   }
 
-  /** The error reply for a command that is ready, if the libraries could not be read. */
+  /** The error reply for a command that `isReadyFor` has let through, if the libraries are unavailable. */
   get error(): string | undefined {
     return validateFeature(this.#server) ?? this.#failure;
   }
@@ -71,7 +76,7 @@ export class FunctionCache {
     return entry?.script;
   }
 
-  /** Ends the lease, and the one that a response in flight may bring. */
+  /** Ends the current lease. A read that is in flight does not start a new lease either. */
   revoke(): ClientResponse {
     this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
     this.#revocations++;
@@ -99,7 +104,7 @@ export class FunctionCache {
         this.#failure = response.kind === "error" ? errorText(response) : undefined;
         if (response.kind === "value")
           this.#learn(functionCatalogSchema(decodeObject(response.value!), "functions"));
-        // A failure is cached too, or each command of a pipeline would wait for its own.
+        // Cache a failure too, or each pipelined command would wait for its own failing read.
         if (this.#failure !== undefined) this.#leaseUntilMs = clock.nowMs() + FUNCTION_LEASE_MS;
         else if (attempt.revocations !== this.#revocations) this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
         else this.#leaseUntilMs = attempt.startMs + FUNCTION_LEASE_MS;

@@ -1,11 +1,11 @@
 /**
  * A node is a data server, a sentinel and a member of a Redis Cluster on one port, but a Redis process is
  * only one of them. Clients that probe for the kind of server need one consistent answer, so the node infers
- * from a connection's commands which one is wanted.
+ * from a connection's commands which kind the client wants.
  *
  * StackExchange.Redis sends SENTINEL MASTERS and INFO to every server, and believes the last reply. To data
- * servers, it first sends CLIENT and CONFIG GET, and finally CLUSTER NODES. If that succeeds, it refuses
- * commands on several slots and other databases than 0.
+ * servers, it first sends CLIENT and CONFIG GET, and finally CLUSTER NODES. If CLUSTER NODES succeeds, the
+ * library refuses commands on several slots, and databases other than 0.
  */
 import type { NodeInfo } from "../../node-info.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
@@ -13,13 +13,16 @@ import type { RedirectMode } from "../cluster/cluster-map.ts";
 const SENTINEL_COMMAND = /^(auth|hello|ping|info|role|p?(un)?subscribe|sentinel\|.*)$/;
 const SETUP_COMMAND = /^(client\|.*|config\|get)$/;
 
-/** What the first commands of a connection reveal. Commands that are refused count too. */
+/**
+ * Infers the kind of server that a client wants from the first commands of its connection, including refused
+ * ones.
+ */
 export class Handshake {
-  /** The connection has sent SENTINEL, and nothing that only a data server is asked. */
+  /** Whether the connection has sent SENTINEL, and no command that only a data server would get. */
   usesSentinel = false;
   /**
-   * The connection has sent SENTINEL MASTERS directly after CONFIG GET, as StackExchange.Redis does under any
-   * library name.
+   * Whether the connection has sent SENTINEL MASTERS directly after CONFIG GET. That identifies
+   * StackExchange.Redis, whatever library name it reports.
    */
   probesDataServer = false;
   #usesData = false;
@@ -38,7 +41,10 @@ export class Handshake {
   }
 }
 
-/** Without a connection, as in a script, the replies depend only on the node's settings. */
+/**
+ * The client that asks for the kind of server. A script has no connection, so its replies depend only on the
+ * node's settings.
+ */
 export interface Asker {
   readonly server: { readonly redirect: RedirectMode; readonly info: NodeInfo };
   readonly handshake?: Handshake;
@@ -57,8 +63,8 @@ export function hidesCluster(asker: Asker): boolean {
 }
 
 /**
- * Whether the client would take the node for a sentinel or a cluster if a probe succeeded, although it wants
- * a data server.
+ * Whether the node must appear as a standalone server. StackExchange.Redis wants a data server, but would
+ * treat the node as a sentinel or a cluster if one of its probes succeeded.
  */
 export function needsStandalone({ server, handshake, libraryName }: Asker): boolean {
   if (server.redirect === "moved") return false;
