@@ -111,7 +111,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
         async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
       );
       await follow.complete();
-      const named = follow.err.match(/on the key \S+ in database \d+ has MINID/g) ?? [];
+      const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];
       expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
       for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
         expect(await client.call(...call)).toBe(await source.client.call(...call));

@@ -10,7 +10,7 @@ import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
-import { mayTrimLess } from "./command-forms.ts";
+import { mayTrimDifferently } from "./command-forms.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
 import { missingOptions } from "./missing-commands.ts";
@@ -57,7 +57,8 @@ export class Applier {
     for (const whole of units) {
       const unit = this.#applied.remainderOf(whole);
       if (unit.writes.length === 0) continue;
-      for (const write of unit.writes) if (mayTrimLess(write)) this.#warnOfTrimming(write, unit.database);
+      for (const write of unit.writes)
+        if (mayTrimDifferently(write)) this.#warnOfTrimming(write, unit.database);
       if (unit.kind === "keys") independent.push(unit);
       else {
         await this.#applyInLanes(independent.splice(0));
@@ -74,7 +75,7 @@ export class Applier {
     if (named.size === NAMED_STREAMS_MAX || named.has(stream)) return;
     named.add(stream);
     this.#job.warn(
-      `${describeWrite(write, database)} has MINID with ACKED or DELREF. If the program sent MINID ~, the copy may keep entries or pending ids that Redis removed; trim the stream again after the cut-over`,
+      `${describeWrite(write, database)} trims with ACKED or DELREF. After an exact MAXLEN with ACKED, the copy may lack acknowledged entries that Redis kept. After MINID ~, it may keep entries or pending ids that Redis removed; trim the stream again after the cut-over`,
     );
     if (named.size === NAMED_STREAMS_MAX) this.#job.warn("further streams with such trimming are not named");
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formsOf, mayTrimLess } from "./command-forms.ts";
+import { formsOf, mayTrimDifferently } from "./command-forms.ts";
 import { wordsOf } from "./units.ts";
 
 test.each([
@@ -7,12 +7,14 @@ test.each([
   ["XTRIM s minid = 5-0 LIMIT 100 delref", true],
   ["XADD s NOMKSTREAM IDMP producer 1 MINID 5 DELREF 9-0 f v", true],
   ["XTRIM s KEEPREF MINID = 5-0", false],
-  ["XTRIM s ACKED MAXLEN = 5", false],
+  ["XTRIM s ACKED MAXLEN = 5", true],
+  ["XADD s MAXLEN 5 ACKED 9-0 f v", true],
+  ["XTRIM s DELREF MAXLEN = 5", false],
   ["XADD s NOMKSTREAM MINID = 5-0 9-0 ACKED v", false],
   ["XADD s ACKED 9-0 MINID 5", false],
   ["RPUSH s ACKED MINID 5", false],
-])("%s may trim less than the source: %p", (line, expected) => {
+])("%s may trim differently from the source: %p", (line, expected) => {
   const words = line.split(" ");
   const name = words[0]!;
-  expect(mayTrimLess({ name, args: formsOf(name, wordsOf(...words), 0)[0]! })).toBe(expected);
+  expect(mayTrimDifferently({ name, args: formsOf(name, wordsOf(...words), 0)[0]! })).toBe(expected);
 });

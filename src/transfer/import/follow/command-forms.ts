@@ -69,22 +69,23 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
 }
 
 /**
- * Whether a result of `formsOf` may remove less than the source did. Redis 8.8 propagates `MINID ~` as `MINID
- * =` with an id that, under ACKED or DELREF, may lie below the removed entries. A client's own `MINID =`
- * looks the same.
+ * Whether a result of `formsOf` may remove other entries than the source did. Redis 8.8 propagates `MINID ~`
+ * as `MINID =` with an id that, under ACKED or DELREF, may lie below the removed entries. With ACKED, it may
+ * stop before it reaches an exact MAXLEN, at a point that depends on its node layout. The import cannot tell
+ * whether the client sent `~` or `=`.
  */
-export function mayTrimLess({ name, args }: Pick<Write, "name" | "args">): boolean {
+export function mayTrimDifferently({ name, args }: Pick<Write, "name" | "args">): boolean {
   if (name !== "XADD" && name !== "XTRIM") return false;
-  let [hasMinId, hasPolicy] = [false, false];
+  let [strategy, policy] = ["", ""];
   for (let at = 2; at < args.length; at++) {
     const option = upper(args[at]);
-    if (option === "MINID") {
-      hasMinId = true;
+    if (option === "MINID" || option === "MAXLEN") {
+      strategy = option;
       at += ["=", "~"].includes(upper(args[at + 1])) ? 2 : 1;
-    } else if (TRIMMING_FLAGS.includes(option)) hasPolicy ||= option !== "NOMKSTREAM";
-    else break;
+    } else if (option === "ACKED" || option === "DELREF") policy = option;
+    else if (option !== "NOMKSTREAM") break;
   }
-  return hasMinId && hasPolicy;
+  return strategy === "MINID" ? policy !== "" : strategy === "MAXLEN" && policy === "ACKED";
 }
 
 /** Reduces a deadline of Valkey as the reader of its snapshot does. */
