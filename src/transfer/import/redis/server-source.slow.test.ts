@@ -229,6 +229,32 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(await replica.client.call("INFO", "commandstats")).toContain("cmdstat_dump");
   });
 
+  test("the import does not change to a replica that has lost its primary and lacks writes", async () => {
+    await using redis = await start("--repl-diskless-sync-delay", "0");
+    const replication = await TcpProxy.listen(redis.port);
+    await using replica = await start("--replicaof", "127.0.0.1", `${replication.port}`);
+    await run(redis.client, [
+      ["SET", "old", "v"],
+      ["WAIT", "1", "30000"],
+    ]);
+    await replication.close();
+    await eventually("the replica loses its primary", 30_000, async () =>
+      (await replica.client.call("INFO")).includes("master_link_status:down"),
+    );
+    await run(redis.client, [["SET", "new", "v"]]);
+    let proxy = await TcpProxy.listen(redis.port);
+    const { port } = proxy;
+    let isSurveyed = false;
+    const result = await read(`redis://127.0.0.1:${port}`, {}, testJob(), async () => {
+      if (isSurveyed) return;
+      isSurveyed = true;
+      await proxy.close();
+      proxy = await TcpProxy.listen(replica.port, "127.0.0.1", port);
+    });
+    await proxy.close();
+    expect(result).toContain("has restarted or failed over");
+  });
+
   test("a key whose reply always closes the connection ends the import", async () => {
     await using redis = await start("--rdbcompression", "no");
     await run(redis.client, [

@@ -97,10 +97,12 @@ async function openDatabase(
   const open = async (): Promise<RedisLink> => {
     const link = await connect(server.address);
     try {
-      const { runId, replication } = await factsOf(link);
+      const { runId, replication, isStale } = await factsOf(link);
+      // A replica without a primary cannot catch up, as after a restart from an older RDB file.
+      const isBehind = isStale && replication.offset < server.replication.offset;
       // An address may lead to any replica of the surveyed data. But the cursor of SCAN is valid only for the
       // process that has returned it.
-      scannedId ??= replication.id === server.replication.id ? runId : server.runId;
+      scannedId ??= replication.id === server.replication.id && !isBehind ? runId : server.runId;
       if (runId !== scannedId)
         throw new JobError(
           "SOURCE_CHANGED",
