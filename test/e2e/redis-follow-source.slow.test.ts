@@ -6,12 +6,14 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { READ_ONLY_VERSION } from "../../protocol/import-marks.ts";
 import { cli } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { freePorts } from "../support/free-port.ts";
 import { empty } from "../support/redis-round-trip.ts";
+import { keyPerShard } from "../support/server/groups.ts";
 import { furtherPeers, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -268,8 +270,63 @@ test.skipIf(usualPeer === undefined)(
 );
 
 test.skipIf(usualPeer === undefined)(
-  "a copy whose database was dropped is not complete",
+  "--read-only protects all groups after a run that has protected only one",
   async () => {
+    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
+    {
+      await using follow = new FollowProcess(cluster(), redis.url);
+      await follow.says(/caught up/);
+    }
+    using client = await RespClient.connect(cluster().nodes[0]!.port);
+    const keys = keyPerShard(4);
+    for (const key of keys.slice(2)) {
+      const mark = (await client.call("IMPORTMARK", key, "GET")).split("\r\n")[1]!;
+      const swap = ["IMPORTMARK", key, "SET", mark.split(" ")[0]!, READ_ONLY_VERSION + mark];
+      await run(client, [["MULTI"], swap, ["EXEC"]]);
+    }
+    await using again = new FollowProcess(cluster(), redis.url, "--read-only");
+    await again.says(/caught up/);
+    const replies = await client.pipeline(keys.map((key) => ["SET", key, "own"]));
+    await again.complete();
+    expect(replies).toEqual(keys.map(() => expect.stringMatching(/^-READONLY/)));
+  },
+  60_000,
+);
+
+test.skipIf(usualPeer === undefined)(
+  "a database may be dropped before the source writes to it",
+  async () => {
+    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
+    using client = await RespClient.connect(cluster().nodes[0]!.port);
+    for (const database of ["5", "6"])
+      await run(client, [
+        ["SELECT", database],
+        ["SET", "own", "1"],
+        ["DEL", "own"],
+      ]);
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await follow.says(/caught up/);
+    for (const database of ["5", "6"])
+      expect((await cli(cluster().addresses(), "keyspace", "drop", database, "--yes")).code).toBe(0);
+    await run(redis.client, [
+      ["SELECT", "6"],
+      ["SET", "k", "v"],
+    ]);
+    await follow.complete();
+    using reader = await RespClient.connect(cluster().nodes[0]!.port);
+    expect(
+      await run(reader, [
+        ["SELECT", "6"],
+        ["EXISTS", "k"],
+      ]),
+    ).toEqual(["+OK", ":1"]);
+  },
+  60_000,
+);
+
+test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
+  "a copy whose database was dropped is not complete, as %s and --detach report",
+  async (event) => {
     await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
     await run(redis.client, [
       ["SET", "a", "1"],
@@ -279,13 +336,17 @@ test.skipIf(usualPeer === undefined)(
     await using follow = new FollowProcess(cluster(), redis.url);
     await follow.says(/caught up/);
     await cli(cluster().addresses(), "keyspace", "drop", "1", "--yes");
-    follow.process.kill("SIGINT");
-    expect([await follow.exitCode(), follow.err]).toEqual([1, expect.stringContaining("was dropped")]);
+    if (event === "Ctrl-C") follow.process.kill("SIGINT");
+    else await run(redis.client, [["SET", "c", "1"]]);
+    const dropped = expect.stringContaining("a database of the copy was dropped");
+    expect([await follow.exitCode(), follow.err]).toEqual([1, dropped]);
     await using again = new FollowProcess(cluster(), redis.url);
     expect([await again.exitCode(), again.err]).toEqual([
       1,
       expect.stringContaining("a part of the copy was deleted"),
     ]);
+    const detached = await cli(cluster().addresses(), "import", redis.url, "--detach");
+    expect([detached.code, detached.errors]).toEqual([0, dropped]);
   },
   60_000,
 );

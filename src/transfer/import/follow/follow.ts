@@ -25,7 +25,7 @@ import type { FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica } from "./replica.ts";
 import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
 import { SLOTS_MOVED, Source } from "./source.ts";
-import { Target } from "./target.ts";
+import { DATABASE_DROPPED, databaseDropped, Target } from "./target.ts";
 import { wordsOf } from "./units.ts";
 
 export interface FollowOptions extends ServerOptions {
@@ -76,6 +76,8 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
   const found = await target.takeOver();
   if (typeof found === "object" && found.state.phase === "loading")
     job.warn("the copy holds only a part of the snapshot");
+  if (found === "broken") job.warn("the import marks are incomplete, so the copy may lack keys");
+  if (!(await target.hasAllDatabases())) job.warn(`${DATABASE_DROPPED}, so its keys are missing`);
   await target.release();
   return found !== "none";
 }
@@ -119,7 +121,8 @@ class Run {
       await this.#expectPermission(
         `the cluster holds an unfinished import of another server, or ${source.name} has restarted since`,
       );
-    const found = await target.takeOver();
+    const marked = await target.takeOver();
+    const found = (await target.hasAllDatabases()) ? marked : "broken";
     if (typeof found === "object" && found.state.phase === "complete") {
       const time = new Date(found.state.savedMs).toISOString();
       this.#job.warn(`an earlier run completed the copy at ${time}; it lacks any later writes of the source`);
@@ -149,8 +152,7 @@ class Run {
     await this.#applyStreams(source, applier);
     if (await source.haveSlotsMoved())
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
-    if (!(await target.hasAllDatabases()))
-      throw new JobError("REPLACED", "a database of the copy was dropped; run the command again");
+    if (!(await target.hasAllDatabases())) throw databaseDropped();
     // A client may have flushed a shard that the last rounds did not write to.
     await target.saveEverywhere();
     target.state = { ...target.state!, phase: "complete" };
@@ -193,10 +195,9 @@ class Run {
     }
     await this.#attach(source, state.positions);
     this.#target.state = state;
-    if (this.#options.isReadOnly && !this.#target.isReadOnly) {
-      this.#target.isReadOnly = true;
-      await this.#target.saveEverywhere();
-    }
+    this.#target.isReadOnly ||= this.#options.isReadOnly;
+    // An interrupted run may have made only some of the marks read-only.
+    if (this.#target.isReadOnly) await this.#target.saveEverywhere();
     this.#job.warn("continuing the import");
   }
 

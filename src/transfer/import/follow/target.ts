@@ -70,6 +70,7 @@ interface ShardMark {
 
 /** The error of a block with a command that cannot be sent. */
 export const OVERSIZED = "the command or one of its values exceeds the size limit";
+export const DATABASE_DROPPED = "a database of the copy was dropped";
 
 const PATIENCE_MS = 5 * 60_000;
 /**
@@ -84,6 +85,7 @@ const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "S
   Uint8Array,
 ];
 const FAILED_COMMAND = /^ERR command (\d+) of the import failed: (.*)$/s;
+const KEYSPACE_DROPPED = /^ERR (the keyspace|keyspace \d+) was dropped/;
 
 export class Target {
   /** What the next marks will say. */
@@ -94,20 +96,18 @@ export class Target {
   isReadOnly = false;
   readonly #job: Job;
   readonly #runner: RequestRunner;
-  readonly #destinations: Destinations;
   readonly #default: Database;
   readonly #databases = new Map<number, Database>();
   readonly #marks: readonly ShardMark[];
   readonly #run: string;
   /** See `CopyState.keyspaces`. */
-  #keyspaces = new Set<number>();
+  readonly #keyspaces = new Set<number>();
   #versions = 0;
   #warnedMs = 0;
 
   constructor(job: Job, client: Client) {
     this.#job = job;
     this.#runner = Client.runnerOf(client);
-    this.#destinations = new Destinations(job, client, false);
     this.#run = this.#runner.drawToken().toString(36);
     this.#default = this.#databaseOf(client, slotOf, keyPerShard(this.#runner.shards));
     this.#databases.set(0, this.#default);
@@ -118,28 +118,25 @@ export class Target {
     }));
   }
 
-  /** Creates the database if it is missing. `number` must be below `DATABASES`. */
+  /**
+   * Opens a database for the source's writes, and records it as a part of the copy. Creates it if it is
+   * missing. `number` must be below `DATABASES`.
+   */
   async database(number: number): Promise<Database> {
     if (!this.#databases.has(number)) {
-      const found = await this.#destinations.open(keyspaceOf(number));
-      if (typeof found === "string") throw new JobError("NO_KEYSPACE", found);
-      const { client, keys } = found;
+      const database = await this.#open(number);
       for (const { id, name } of await this.#listKeyspaces())
-        if (name === found.name) this.#keyspaces.add(id);
-      const isColocated = keys!.slotOf(utf8("a")) === keys!.slotOf(utf8("b"));
-      const shardKeys = this.#default.shardKeys.slice(0, isColocated ? 1 : undefined);
-      this.#databases.set(
-        number,
-        this.#databaseOf(client!, (key) => keys!.slotOf(key), shardKeys),
-      );
+        if (name === keyspaceOf(number)) this.#keyspaces.add(id);
+      this.#databases.set(number, database);
     }
     return this.#databases.get(number)!;
   }
 
+  /** Does not record the databases, so a client may drop those that the source has not written to. */
   async existingDatabases(): Promise<Database[]> {
     const keyspaces = await this.#listKeyspaces();
     const numbers = keyspaces.filter(({ name }) => isDatabase(name)).map(({ name }) => Number(name));
-    return Promise.all([0, ...numbers].map((number) => this.database(number)));
+    return Promise.all([0, ...numbers].map((number) => this.#databases.get(number) ?? this.#open(number)));
   }
 
   /** Whether the databases have no keys, and the cluster has no functions. */
@@ -176,7 +173,7 @@ export class Target {
     const found = copyOf(marks);
     if (typeof found === "string" || found.state.phase === "complete") return found;
     for (const id of marks.flatMap((mark) => mark?.state.keyspaces ?? [])) this.#keyspaces.add(id);
-    return (await this.hasAllDatabases()) ? found : "broken";
+    return found;
   }
 
   /** Whether no client has dropped a database of the copy. */
@@ -188,9 +185,7 @@ export class Target {
   async begin(state: CopyState): Promise<void> {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
-    this.#keyspaces = this.#keyspaces.intersection(
-      new Set((await this.#listKeyspaces()).map(({ id }) => id)),
-    );
+    this.#keyspaces.clear();
     await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
@@ -252,6 +247,16 @@ export class Target {
     const outcome = await this.apply(block);
     if (outcome.kind === "refused") throw refusal(outcome.error);
     return outcome.replies;
+  }
+
+  async #open(number: number): Promise<Database> {
+    // A shared `Destinations` would remember a database that has been dropped since.
+    const found = await new Destinations(this.#job, this.#default.client, false).open(keyspaceOf(number));
+    if (typeof found === "string") throw new JobError("NO_KEYSPACE", found);
+    const { client, keys } = found;
+    const isColocated = keys!.slotOf(utf8("a")) === keys!.slotOf(utf8("b"));
+    const shardKeys = this.#default.shardKeys.slice(0, isColocated ? 1 : undefined);
+    return this.#databaseOf(client!, (key) => keys!.slotOf(key), shardKeys);
   }
 
   #listKeyspaces(): Promise<readonly Keyspace[]> {
@@ -371,6 +376,7 @@ function outcomeOf(replies: readonly BytesReply[]): Outcome {
   const { message } = replies[failed] as Error;
   const [, index, error = message] = FAILED_COMMAND.exec(message) ?? [];
   if (error === MARK_CHANGED) return { kind: "overtaken" };
+  if (KEYSPACE_DROPPED.test(error)) throw databaseDropped();
   if (failed < 2 || index === "0") throw refusal(error);
   if (index !== undefined) return { kind: "refused", error, at: Number(index) - 1 };
   const isOfWholeBlock = failed === replies.length - 1 || message.startsWith("ERR a transaction may have");
@@ -398,6 +404,10 @@ function refusal(error: string): JobError {
     errorCodeOf(error) ?? "BAD_REQUEST",
     `the cluster refused the import: ${error}${advice}`,
   );
+}
+
+export function databaseDropped(): JobError {
+  return new JobError("REPLACED", `${DATABASE_DROPPED}; run the command again`);
 }
 
 function overtaken(): JobError {
