@@ -8,6 +8,7 @@ import type { GossipView } from "../../../protocol/peer/gossip-view.ts";
 import type { Configuration } from "../../../protocol/peer/peer-messages.ts";
 import { evenRangeOf, widthOf } from "../../../protocol/shard-range.ts";
 import type { Clock, Log } from "../../env/env.ts";
+import { withoutReplaced } from "../../health/replacements.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { RingNode } from "../../placement/failure-domains.ts";
 import { groupCountFor } from "../../placement/group-count.ts";
@@ -231,14 +232,17 @@ export function placementInput(
 
 /**
  * Of a node and the one that it has joined to replace, only one gets replicas: the new node, unless it is
- * lost or leaving. Both do if nodes are missing.
+ * lost or leaving. Both do if lost nodes leave too few others.
  */
 function withReplacements(
   nodes: readonly PlanNode[],
   facts: ClusterMetadata["nodes"],
   replicas: number,
 ): PlanNode[] {
-  let spares = nodes.filter(isEligible).length - replicas;
+  const members = nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ id, ...facts[id]! }));
+  // A cluster with fewer nodes than `replicas` must not gain a voter: a single node would become a pair,
+  // which needs both nodes for a majority.
+  let spares = nodes.filter(isEligible).length - Math.min(replicas, withoutReplaced(members).length);
   const successors = new Map<NodeId, NodeId>();
   for (const node of nodes) {
     const { replaces } = facts[node.id]!;

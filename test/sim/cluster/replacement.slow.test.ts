@@ -76,6 +76,26 @@ test(
   TEST_MS,
 );
 
+test.each([
+  [1, "n2"],
+  [2, "n1,n3"],
+])(
+  "in a cluster of %d, the old node may stop before the replacement is complete",
+  async (size, voters) => {
+    const { client, join, machine, reaches, settle } = await start(size);
+    const [old, successor] = [`n${size}`, `n${size + 1}`];
+    await settle(client.put("before", "v"));
+    await join(successor, old);
+    await reaches([voters]);
+    machine(old).end("killed");
+    await settle(client.put("after", "v"));
+    await settle(client.replaceNode(old, successor));
+    await reaches([voters]);
+    expect(await settle(client.getText("before"))).toBe("v");
+  },
+  TEST_MS,
+);
+
 test(
   "a dead node is replaced, and splits nothing when it returns",
   async () => {
