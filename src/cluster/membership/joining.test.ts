@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
+import { nodeId } from "../../../protocol/ids.ts";
 import { bunTransport } from "../../env/bun-transport.ts";
-import { resolveSeeds } from "./joining.ts";
+import { metadataOfJoined, resolveSeeds } from "./joining.ts";
 
 test("a host name is resolved to all its addresses, each once", async () => {
   const names: Record<string, readonly string[]> = {
@@ -23,4 +24,12 @@ test("an unknown host name is kept, so that the attempt to connect reports it", 
   const local = await resolve("localhost");
   expect(local.length).toBeGreaterThan(0);
   for (const address of local) expect(["127.0.0.1", "::1"]).toContain(address);
+});
+
+test("the first metadata of a new node says which node it replaces", () => {
+  const [n1, n2] = [nodeId("n1"), nodeId("n2")];
+  const nodes = [n1, n2].map((id) => ({ id, address: `${id}:7001` }));
+  const cluster = { clusterId: "aa", nodes, shards: 4, replicas: 3, virtualNodes: 20 };
+  const facts = metadataOfJoined(cluster, { node: n2, replaces: n1 }).nodes;
+  expect([facts[n1]!.replaces, facts[n2]!.replaces]).toEqual([undefined, n1]);
 });

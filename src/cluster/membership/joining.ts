@@ -184,18 +184,14 @@ export async function resolveSeeds(
 }
 
 /** The metadata of a node that has just joined, until it receives that of the system group. */
-export function metadataOfJoined({
-  clusterId,
-  nodes,
-  shards,
-  replicas,
-  virtualNodes,
-  requires = [],
-}: JoinedCluster): SavedMetadata {
+export function metadataOfJoined(
+  { clusterId, nodes, shards, replicas, virtualNodes, requires = [] }: JoinedCluster,
+  { node, replaces }: Pick<Join, "node" | "replaces">,
+): SavedMetadata {
   const stateOf = (name: Requirement) => (requires.includes(name) ? "required" : "off");
   const known = nodes.map(({ id, address }): [string, NodeFact] => [
     id,
-    { address, labels: {}, state: "member", successor: "" },
+    { address, labels: {}, state: "member", successor: "", ...(id === node && replaces && { replaces }) },
   ]);
   return {
     version: 0,
