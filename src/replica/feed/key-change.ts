@@ -1,6 +1,6 @@
 /** Translates the mutations of a record into the changes that watchers see. */
 import type { KeyChange } from "../../../protocol/client/feed-messages.ts";
-import type { KeyType } from "../../../protocol/key-types.ts";
+import { KEY_TYPES, type KeyType } from "../../../protocol/key-types.ts";
 import type { KeyMutation, Mutation } from "../../../protocol/log/mutations.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
@@ -12,18 +12,27 @@ import type { ReadTime } from "../read/read-transaction.ts";
 export type CurrentTime = Pick<ReadTime, "clockMs" | "wallMs">;
 
 const EXPIRED = "expired";
-const STRING_EDITS: ReadonlySet<string> = new Set(["append", "setrange", "setbit", "pfadd"]);
-const TYPE_BY_INITIAL: Readonly<Record<string, KeyType>> = {
-  h: "hash",
-  l: "list",
-  r: "list",
-  s: "set",
-  z: "zset",
+/**
+ * All events that a splice can have, by the type of its key. The log does not store the type with a splice.
+ * `test/generated/watch-types.test.ts` compares this table with the keys that each command edits. Never
+ * remove an event, because older logs may contain it.
+ */
+const SPLICE_EVENTS: Readonly<Record<KeyType, readonly string[]>> = {
+  string: ["append", "setrange", "setbit", "pfadd"],
+  hash: ["hset", "hdel", "hincrby", "hincrbyfloat", "hexpire", "hpersist", "hexpired"],
+  list: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim"],
+  set: ["sadd", "srem", "spop"],
+  zset: "zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex".split(" "),
+  // Redis has no event for changes of pending entries, such as XACK makes. The only other splice without an
+  // event is the count that PFCOUNT caches during an import, so watchers are told the wrong type for it.
+  stream: [NO_EVENT, "xadd", "xdel", "xtrim", "xsetid"].concat(
+    ["create", "destroy", "setid", "createconsumer", "delconsumer"].map((action) => `xgroup-${action}`),
+  ),
 };
 
 /**
- * The change for `mutations[at]`, which has a key. `undefined`: the mutation changes nothing, or is part of
- * another one's change.
+ * Returns the change for `mutations[at]`, which must have a key. Returns `undefined` if the mutation changes
+ * nothing, or if a neighboring mutation reports the change.
  */
 export function keyChangeOf(
   mutations: readonly Mutation[],
@@ -38,7 +47,7 @@ export function keyChangeOf(
   const mutation = mutations[at] as KeyMutation;
   const { key, event: operation } = mutation;
   const isPut = mutation.kind === "put";
-  const type = isPut ? typeOf(mutation) : kind === "update" ? typeOfEdit(operation) : undefined;
+  const type = isPut ? typeOf(mutation) : kind === "update" ? typeOfSplice(operation) : undefined;
   const value = isPut && kind === "put" ? mutation.value : undefined;
   const deadline = "deadline" in mutation ? deadlineOnWall(mutation.deadline, clockMs, wallMs) : undefined;
   return { kind, index, offset, revision, key, operation, type, value, deadline };
@@ -50,7 +59,7 @@ function kindOf(mutations: readonly Mutation[], at: number): KeyChange["kind"] |
   switch (mutation.kind) {
     case "put":
       if (mutation.isCollection) return "update";
-      // An edit of a missing key first stores an empty string.
+      // An edit of a missing key, such as APPEND, first stores an empty string. Only the edit is reported.
       return isSilent && splices(mutations[at + 1], mutation.key) ? undefined : "put";
     case "splice":
       return isSilent && splices(mutations[at - 1], mutation.key) ? undefined : "update";
@@ -67,10 +76,7 @@ function splices(mutation: Mutation | undefined, key: Uint8Array): boolean {
   return mutation?.kind === "splice" && equalBytes(mutation.key, key);
 }
 
-/**
- * A splice does not hold the type, but Redis' names of events tell it. Only streams have edits without a
- * name.
- */
-function typeOfEdit(operation: string): KeyType {
-  return STRING_EDITS.has(operation) ? "string" : (TYPE_BY_INITIAL[operation.charAt(0)] ?? "stream");
+/** Returns `undefined` for an unknown event. */
+function typeOfSplice(event: string): KeyType | undefined {
+  return KEY_TYPES.find((type) => SPLICE_EVENTS[type].includes(event));
 }
