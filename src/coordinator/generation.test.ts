@@ -20,8 +20,8 @@ async function generationsSentAs(state: { isLeader: boolean; term: number }): Pr
   const sent: number[] = [];
   const starts: ReplySink[] = [];
   const commits = new CommitRecords();
-  const writeCrossGroup = (_write: unknown, sink: ReplySink) => starts.push(sink);
-  const replica = { isLeader: true, term: 1, writeCrossGroup };
+  const write = (_write: unknown, sink: ReplySink) => starts.push(sink);
+  const replica = { isLeader: true, term: 1, locks: { write } };
   const deps = {
     env: { clock },
     host: { budget: { work: { keepAlive() {} } } },

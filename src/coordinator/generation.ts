@@ -221,7 +221,7 @@ export class Generation {
     if (this.#isOver) return notLeader();
     const write = { kind: "coordinatorWrite", term: this.term, commands, ...(commit && { commit }) } as const;
     const response = await new Promise<ClientResponse>((resolve) =>
-      this.replica.writeCrossGroup(
+      this.replica.locks.write(
         write,
         { reply: (_id, result) => resolve(result) },
         0,

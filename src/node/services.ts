@@ -149,7 +149,7 @@ export class Services {
           const replica = host.replicaOf(shard)!;
           // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the
           // child.
-          if (!replica.hasPendingSplit) note(shard, replica.term);
+          if (!replica.splits.pending?.isInLog) note(shard, replica.term);
         }
       },
     });

@@ -284,7 +284,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** This node's replica of the group that serves a shard. */
   replicaOf(shard: ShardId): Replica | undefined {
     const replica = this.#byShard[shard];
-    return replica?.serves(shard) ? replica : undefined;
+    return replica?.splits.keeps(shard) ? replica : undefined;
   }
 
   /** The shards for which `replicaOf` returns a replica, in ascending order. */
@@ -355,9 +355,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     let writes = 0;
     let reads = { used: 0, max };
     for (const replica of this.#replicas) {
-      writes = Math.max(writes, replica.limitedWrites);
-      if (replica.waitingReads / replica.waitingReadsMax >= reads.used / reads.max)
-        reads = { used: replica.waitingReads, max: replica.waitingReadsMax };
+      writes = Math.max(writes, replica.writes.limitedCount);
+      if (replica.reads.waiting / replica.waitingReadsMax >= reads.used / reads.max)
+        reads = { used: replica.reads.waiting, max: replica.waitingReadsMax };
     }
     return [
       { name: "waitingWrites", unit: "requests", used: writes, max },
@@ -380,7 +380,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (this.#stopped || !this.#deps.mayTakePart()) return;
     if (replica === undefined) {
       // A message never creates a replica, because it could race with the split that creates the same one.
-      this.#byShard[shardOfGroup(group)]?.holdForChild(group, { message, sentMs });
+      this.#byShard[shardOfGroup(group)]?.splits.pending?.hold(group, { message, sentMs });
       return;
     }
     const hasEntries = message.kind === "append" && message.entries.length > 0;
@@ -536,7 +536,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
       replica.serveReads(nowMs, turn);
-      if (replica.hasPostponedReads) postponing.add(replica);
+      if (replica.reads.hasPostponed) postponing.add(replica);
     }
     if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
     for (const replica of postponing) {
@@ -544,7 +544,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       postponing.delete(replica);
       replica.servePostponedRead(nowMs, turn);
       // Adding the replica again moves it to the end of the set, where this loop will reach it once more.
-      if (replica.hasPostponedReads) postponing.add(replica);
+      if (replica.reads.hasPostponed) postponing.add(replica);
     }
     if (postponing.size > 0) this.#scheduleTurn();
   }
@@ -680,6 +680,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 function servedShards(replica: Replica): ShardId[] {
   const { first, end } = replica.shards;
   const served: ShardId[] = [];
-  for (let shard = first; shard < end; shard++) if (replica.serves(shard)) served.push(shard);
+  for (let shard = first; shard < end; shard++) if (replica.splits.keeps(shard)) served.push(shard);
   return served;
 }

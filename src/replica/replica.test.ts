@@ -252,7 +252,7 @@ test("stale scans wait in the same queue as other reads, while stale gets never 
     shard.readStale(shardId(0), { ...page, consistency: "stale", shard: undefined }, sink, id, time.nowMs);
   for (let id = 1; id <= 2; id++) read(id, "a");
   for (let id = 11; id <= 13; id++) scan(id);
-  expect(shard.waitingReads).toBe(4);
+  expect(shard.reads.waiting).toBe(4);
   expect(kinds(answers)).toEqual([[13, "OVERLOADED"]]);
   expect(readStale("a")).toBeDefined();
 });

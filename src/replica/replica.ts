@@ -40,7 +40,7 @@ import {
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
-import type { LogCommand, Split } from "../../protocol/log/log-command.ts";
+import type { LogCommand } from "../../protocol/log/log-command.ts";
 import type {
   ClientResponse,
   GroupLogStatus,
@@ -71,6 +71,7 @@ import { AppliedState } from "./applied-state.ts";
 import { ApplyLookAhead } from "./disk/apply-look-ahead.ts";
 import type { GroupMeta } from "./group-meta.ts";
 import { HeldAcks } from "./held-acks.ts";
+import { ReplicaLocks } from "./locks/replica-locks.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
 import { MemberChanges } from "./member-changes.ts";
@@ -81,13 +82,8 @@ import { caughtUp, logStatus, shardStatus } from "./replica-status.ts";
 import type { GroupSpace } from "./snapshot/group-space.ts";
 import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
-import type { EarlyMessage } from "./split/pending-splits.ts";
-import type { SplitRequest } from "./split/split-proposer.ts";
-import { type ChildState, Splitter } from "./split/splitter.ts";
-import { splitIn } from "./state/entry-codec.ts";
-import type { KeyCounters } from "./state/key-counters.ts";
-import type { KeyValueMachine } from "./state/key-value-machine.ts";
-import type { CrossGroupWrite } from "./write/group-write.ts";
+import { type SplitDependencies, Splitter } from "./split/splitter.ts";
+import { KeyValueMachine } from "./state/key-value-machine.ts";
 import { revisionAt } from "./write/restore-executor.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
@@ -95,18 +91,7 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
   /** Asks the host to drive the replica at the end of the turn. */
   readonly wake: (replica: Replica) => void;
   /** Missing for the system group. */
-  readonly splits?: {
-    readonly machine: KeyValueMachine;
-    /** The range that contains the group's first shard according to the cluster metadata. */
-    readonly recordedShards: () => ShardRange;
-    /**
-     * Whether the group has, or descends from one that had, several shards. New members must then start from
-     * a snapshot.
-     */
-    readonly needsSnapshots: boolean;
-    /** Builds the replica of a child, and adds it to the host. */
-    readonly addChild: (child: ChildState) => Replica;
-  };
+  readonly splits?: SplitDependencies;
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -131,6 +116,15 @@ const STALE_READERS_MS = 1_000;
 
 export class Replica {
   readonly group: GroupId;
+  /** The state machine of a data group. Is `undefined` for the system group. */
+  readonly machine: KeyValueMachine | undefined;
+  /** The data of a data group in the engine. Between turns, the data matches `appliedIndex`. */
+  readonly space: GroupSpace | undefined;
+  readonly splits: Splitter;
+  readonly locks: ReplicaLocks;
+  /** What the host may see of the writes and reads that wait. */
+  readonly writes: Pick<WriteQueue, "limitedCount">;
+  readonly reads: Pick<ReadPath, "waiting" | "hasPostponed">;
   /**
    * The limit of waiting reads. It is proportional to the group's initial number of shards. It must be
    * generous, because each read of a Redis pipeline is a request of its own, and Redis clients do not retry.
@@ -147,8 +141,6 @@ export class Replica {
   readonly #acks: HeldAcks;
   readonly #snapshots: SnapshotExchange;
   readonly #installer: SnapshotInstaller;
-  /** Only a group of several shards can split. */
-  readonly #splitter: Splitter | undefined;
   /** The system group has none. */
   readonly #lookAhead: ApplyLookAhead | undefined;
   /** Committed entries that wait for `applyCommitted`. */
@@ -179,6 +171,8 @@ export class Replica {
 
   private constructor(deps: HostedReplicaDependencies, core: RaftCore, log: GroupLog, meta: GroupMeta) {
     this.group = deps.group;
+    this.machine = deps.machine instanceof KeyValueMachine ? deps.machine : undefined;
+    this.space = deps.space;
     this.#deps = deps;
     this.waitingReadsMax =
       deps.limits.waitingRequestsMax * (deps.space === undefined ? 1 : widthOf(deps.space.shards));
@@ -187,8 +181,16 @@ export class Replica {
     this.#state = new AppliedState(deps, meta);
     const wake = (): void => deps.wake(this);
     this.#writes = new WriteQueue(deps, core, this.#state, wake);
-    this.#lookAhead = deps.splits && new ApplyLookAhead(deps.splits.machine.data, deps.buffers.reader, wake);
+    this.#lookAhead = this.machine && new ApplyLookAhead(this.machine.data, deps.buffers.reader, wake);
     this.#reads = new ReadPath(deps, core, this.#state, this.#writes, (index) => this.#log.term(index), wake);
+    this.writes = this.#writes;
+    this.reads = this.#reads;
+    this.locks = new ReplicaLocks({
+      table: this.machine?.locks,
+      writes: this.#writes,
+      reads: this.#reads,
+      wake,
+    });
     this.#memberChanges = new MemberChanges(deps, core, (index) => this.#log.term(index));
     this.#acks = new HeldAcks(
       (message) => deps.send(deps.group, message),
@@ -207,9 +209,8 @@ export class Replica {
       send: (_group, message) => this.#acks.send(message),
     });
     this.#installer = new SnapshotInstaller(deps, core, this.#snapshots);
-    if (deps.splits !== undefined && widthOf(this.shards) > 1) {
-      this.#splitter = new Splitter(deps, deps.splits.machine, core, this.#state, this.#writes);
-    }
+    const parts = { core, state: this.#state, writes: this.#writes, snapshots: this.#snapshots, wake };
+    this.splits = new Splitter(deps, { ...parts, installer: this.#installer, replica: this });
   }
 
   /** Builds a replica from its meta and its log on this node. `buildCore` makes the Raft core. */
@@ -233,60 +234,7 @@ export class Replica {
 
   /** The shards of a data group, according to the applied entries. */
   get shards(): ShardRange {
-    return this.#deps.space!.shards;
-  }
-
-  /**
-   * Whether `shard`, which must not be below the group's first one, still belongs to this group. A replica
-   * may learn of a split before it can apply it, and then stops serving the upper shards at once.
-   */
-  serves(shard: ShardId): boolean {
-    if (shard >= this.shards.end) return false;
-    const splitter = this.#splitter;
-    if (splitter === undefined) return true;
-    if (this.#installer.excludes(shard)) return false;
-    return shard < this.#deps.splits!.recordedShards().end && !splitter.pending.separates(shard);
-  }
-
-  /**
-   * After a recovery from a lost majority, the leader's log may lack a split that the cluster metadata has
-   * recorded. The leader executes nothing until it has repeated the split, because a request could use the
-   * shards of the child group.
-   */
-  get #mustRepeatSplit(): boolean {
-    return (
-      this.#splitter !== undefined &&
-      this.isLeader &&
-      this.#deps.splits!.recordedShards().end < this.shards.end
-    );
-  }
-
-  /**
-   * `false` from a split until the cluster metadata has recorded it, and on a replica that has missed one.
-   */
-  get isRangeRecorded(): boolean {
-    const recorded = this.#deps.splits?.recordedShards();
-    return (
-      recorded === undefined || (recorded.first === this.shards.first && recorded.end === this.shards.end)
-    );
-  }
-
-  /**
-   * Whether the log has a split that is not applied yet. The child's term may then be lower than this
-   * replica's.
-   */
-  get hasPendingSplit(): boolean {
-    return this.#splitter?.pending.isInLog === true;
-  }
-
-  /** See `KeyValueMachine.isPinned`. */
-  get isPinned(): boolean {
-    return this.#deps.splits?.machine.isPinned === true;
-  }
-
-  /** Whether this replica leads, and an import mark keeps it from deleting expired keys. */
-  get holdsExpiredKeys(): boolean {
-    return this.isLeader && this.#deps.splits?.machine.data.expiry.isHolding === true;
+    return this.space!.shards;
   }
 
   /** Whether a snapshot has replaced the state in memory and is not durable yet. */
@@ -297,18 +245,6 @@ export class Replica {
   /** See `SnapshotExchange.hasLaggingReceiver`. */
   get hasLaggingReceiver(): boolean {
     return this.#snapshots.hasLaggingReceiver;
-  }
-
-  /** See `SplitProposer.request`. */
-  requestSplit(request: SplitRequest): void {
-    if (!this.isLeader || !this.isRangeRecorded) return;
-    this.#splitter?.proposer.request(request);
-    this.#deps.wake(this);
-  }
-
-  /** See `PendingSplits.hold`. */
-  holdForChild(child: GroupId, early: EarlyMessage): void {
-    this.#splitter?.pending.hold(child, early);
   }
 
   get leader(): NodeId | undefined {
@@ -338,20 +274,6 @@ export class Replica {
     return { clockMs, wallMs };
   }
 
-  /** `undefined` for the system group. */
-  get counters(): KeyCounters | undefined {
-    return this.#deps.splits?.machine.data.counters;
-  }
-
-  /** For a backup of a data group. The data matches `appliedIndex` between turns. */
-  stateForBackup(): { space: GroupSpace; revision: number; clockMs: number; wallMs: number } {
-    return {
-      space: this.#deps.space!,
-      revision: this.#deps.splits!.machine.data.revision,
-      ...this.currentTime(),
-    };
-  }
-
   /**
    * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as
    * its applied index, which the engine must store with that data. Borrowed until the next call.
@@ -373,49 +295,6 @@ export class Replica {
     }
     writes.add(home, request, sink, requestId, nowMs);
     this.#deps.wake(this);
-  }
-
-  /**
-   * Like `write`, for a request of the coordinator. The response must not cause another request before the
-   * turn has ended.
-   */
-  writeCrossGroup(request: CrossGroupWrite, sink: ReplySink, requestId: number, nowMs: number): void {
-    const response = request.kind === "lockKeys" ? this.#writes.readLocked(request) : undefined;
-    if (response !== undefined) sink.reply(requestId, response);
-    else {
-      const home = request.kind === "coordinatorWrite" ? COORDINATOR_SHARD : request.shard;
-      this.#writes.add(home, this.#behindWaitingReads(request), sink, requestId, nowMs);
-    }
-    this.#deps.wake(this);
-  }
-
-  /**
-   * Keeps a busy coordinator from starving reads. A read sees only applied entries. If each entry that
-   * releases the locks of one batch also took the locks of the next, a read would never find its key
-   * unlocked. So while reads wait, the next batch's request locks nothing. Its empty response follows the
-   * release, and the coordinator then asks again.
-   */
-  #behindWaitingReads(request: CrossGroupWrite): CrossGroupWrite {
-    if (request.kind !== "lockKeys" || this.#reads.waitingForLocks === 0) return request;
-    return this.#deps.splits!.machine.locks.isHeldByOther(request.id) ? { ...request, needs: [] } : request;
-  }
-
-  /**
-   * The applied locks of a data group, and the requests that wait for them. `undefined`: there are no locks.
-   */
-  get locks(): { readonly count: number; readonly sinceMs: number; readonly waiting: number } | undefined {
-    const summary = this.#deps.splits?.machine.locks.summary;
-    return summary && { ...summary, waiting: this.#writes.waitingForLocks + this.#reads.waitingForLocks };
-  }
-
-  /** See `LockTable.changedMs`. */
-  get locksChangedMs(): number | undefined {
-    return this.#deps.splits?.machine.locks.changedMs;
-  }
-
-  /** See `KeyValueMachine.hadStrictBatch`. */
-  get hadStrictBatch(): boolean {
-    return this.#deps.splits?.machine.hadStrictBatch === true;
   }
 
   /**
@@ -505,7 +384,7 @@ export class Replica {
     if (this.isQuiescent) this.#idleTicks = 0;
     this.#deps.wake(this);
     if (message.kind === "snapshotPart") {
-      if (!this.#splitter?.pending.isReplaying) this.#installer.receive(message);
+      if (!this.splits.pending?.isReplaying) this.#installer.receive(message);
       return;
     }
     if (message.kind === "snapshotAck") {
@@ -516,7 +395,7 @@ export class Replica {
     else if (message.kind === "appendReply" || message.kind === "heartbeatReply") {
       this.#reads.noteReply(message, sentMs);
     }
-    if (message.kind === "append") this.#splitter?.pending.received(message.entries, this.#state.index);
+    if (message.kind === "append") this.splits.pending?.received(message.entries, this.#state.index);
     this.#core.step(message);
   }
 
@@ -624,8 +503,8 @@ export class Replica {
     const led = this.isLeader;
     this.#core.tick();
     this.#memberChanges.tick();
-    this.#splitter?.proposer.tick();
-    if (this.isLeader || this.waitingWrites === 0) this.#deposedTicks = 0;
+    this.splits.proposer?.tick();
+    if (this.isLeader || this.#writes.waiting === 0) this.#deposedTicks = 0;
     else if (led || ++this.#deposedTicks >= this.#ticksToLearn) this.#writes.leadershipLost();
   }
 
@@ -655,23 +534,8 @@ export class Replica {
     return this.#logWrites.hasGathered;
   }
 
-  /** Writes that wait to be answered. */
-  get waitingWrites(): number {
-    return this.#writes.waiting;
-  }
-
-  /** See `WriteQueue.limitedCount`. */
-  get limitedWrites(): number {
-    return this.#writes.limitedCount;
-  }
-
-  /** Reads that wait to be answered. */
-  get waitingReads(): number {
-    return this.#reads.waiting;
-  }
-
   get hasWaiting(): boolean {
-    return this.waitingWrites > 0 || this.waitingReads > 0;
+    return this.#writes.waiting > 0 || this.#reads.waiting > 0;
   }
 
   get #hasWork(): boolean {
@@ -737,7 +601,7 @@ export class Replica {
       this.#logWrites.add(NO_ENTRIES);
       this.#handle(installed);
     }
-    this.#splitter?.proposer.advance();
+    this.splits.proposer?.advance();
     this.#isCounting &&= this.#deps.sizeLimits!.count();
     if (this.#isCounting) this.#deps.wake(this);
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
@@ -752,7 +616,7 @@ export class Replica {
       this.#unapplied = NO_ENTRIES;
       this.#writes.leadershipLost();
       this.#installer.begin(output, this.#state, () => this.#deps.wake(this));
-      this.#splitter?.pending.applied(this.#state.index);
+      this.splits.pending?.applied(this.#state.index);
     }
     this.#installer.forget();
   }
@@ -778,13 +642,8 @@ export class Replica {
     this.#unapplied = count < committed.length ? committed.slice(count) : NO_ENTRIES;
     this.#writes.applied();
     this.#acks.release(this.term);
-    this.#splitter?.pending.applied(this.#state.index);
-    if (
-      this.#hasBacklog ||
-      this.#writes.isBlocked ||
-      this.#isExpiring ||
-      this.#splitter?.proposer.holdsWrites
-    )
+    this.splits.pending?.applied(this.#state.index);
+    if (this.#hasBacklog || this.#writes.isBlocked || this.#isExpiring || this.splits.proposer?.holdsWrites)
       this.#deps.wake(this);
   }
 
@@ -792,12 +651,7 @@ export class Replica {
    * Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine.
    */
   serveReads(nowMs: number, turn: ReadTurn): void {
-    if (!this.#mustRepeatSplit) this.#reads.serve(nowMs, turn, this.#moveLogTime);
-  }
-
-  /** Whether reads wait for `servePostponedRead`. */
-  get hasPostponedReads(): boolean {
-    return this.#reads.hasPostponed;
+    if (!this.splits.mustRepeat) this.#reads.serve(nowMs, turn, this.#moveLogTime);
   }
 
   /** Answers the first of the postponed reads. */
@@ -840,7 +694,7 @@ export class Replica {
     // the split's entry would create no replica of the child group, which may need that replica for a
     // majority.
     const needed =
-      mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
+      mayForget && this.splits.isRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
     const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index, unwatched));
     if (compactTo > this.#log.compacted.index) this.#deps.logStore.compact(this.group, compactTo);
@@ -874,12 +728,7 @@ export class Replica {
    * lead.
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
-    if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
-    // A member that is removed now might never learn that the split is committed, and the child may need its
-    // vote.
-    if (this.hasPendingSplit) return false;
-    // New members must start from a snapshot, and Raft sends one only once the start of the log is compacted.
-    if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
+    if (!this.isLeader || this.#installer.isInProgress || !this.splits.allowsMemberChanges) return false;
     if (!this.#memberChanges.step(desired, declining)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);
@@ -926,7 +775,7 @@ export class Replica {
 
   /** Whether this replica can be removed now, given committed members that do not include this node. */
   canBeRemoved(members: CommittedMembers): boolean {
-    if (this.#splitter?.pending.isReplaying) return false;
+    if (this.splits.pending?.isReplaying) return false;
     return (
       !this.#installer.isInProgress && !this.#logWrites.isFlushing && this.#memberChanges.isRemovedBy(members)
     );
@@ -950,7 +799,7 @@ export class Replica {
   status(): ShardStatus {
     const { logTimeMs } = this;
     const lastTerm = this.#log.term(this.#core.lastIndex) ?? this.#core.term;
-    const shards = this.#deps.space?.shards;
+    const shards = this.space?.shards;
     return { ...shardStatus(shards, this.#core.status(), this.#state.index), lastTerm, logTimeMs };
   }
 
@@ -969,7 +818,7 @@ export class Replica {
 
   /** Executes and proposes queued writes. `advance` must follow in the same turn. */
   proposeWrites(): void {
-    if (!this.hasQueuedWrites || this.#splitter?.proposer.holdsWrites || this.#mustRepeatSplit) return;
+    if (!this.hasQueuedWrites || this.splits.proposer?.holdsWrites || this.splits.mustRepeat) return;
     const { lastIndex } = this.#core;
     this.#isExpiring &&= this.#writes.proposeExpiry();
     if (this.#mustEvict) this.#writes.proposeEviction();
@@ -993,7 +842,7 @@ export class Replica {
     if (output.hardState !== undefined || output.entries.length > 0) {
       logStore.append(this.group, output.hardState, output.entries);
       this.#logWrites.add(output.entries);
-      if (this.isLeader) this.#splitter?.pending.received(output.entries, this.#state.index);
+      if (this.isLeader) this.splits.pending?.received(output.entries, this.#state.index);
     }
     for (const message of output.messages) this.#send(message);
     const { messagesAfterSync } = output;
@@ -1019,23 +868,7 @@ export class Replica {
     if (entry.kind === "config" && !isMember(this.#state.membership.configuration, this.#deps.self)) {
       this.#writes.leadershipLost();
     }
-    const split = this.#splitter && splitIn(entry);
-    if (split !== undefined) this.#split(this.#splitter!, split, entry);
-  }
-
-  #split(splitter: Splitter, split: Split, entry: Entry): void {
-    this.#snapshots.stopReceiving();
-    const state = splitter.apply(split, entry);
-    const child = state && this.#deps.splits!.addChild(state);
-    this.#writes.splitOff(split.at, child === undefined ? undefined : child.#writes);
-    // Followers learn from the next append that the split is committed.
-    this.proposeRaw(undefined);
-    if (child === undefined) return;
-    const { leader, term } = this;
-    // If the leader that proposed the split still leads, it leads the child too, so the upper shards need not
-    // wait for an election.
-    if (leader !== undefined && term === entry.term && term === child.term) child.#core.inheritLeader(leader);
-    for (const { message, sentMs } of splitter.pending.messagesFor(split.at)) child.receive(message, sentMs);
+    this.splits.apply(entry);
   }
 
   #snapshotAcknowledged(ack: SnapshotAck): void {

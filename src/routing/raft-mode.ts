@@ -189,7 +189,7 @@ export class RaftMode implements Mode {
     if (readOnly !== undefined) {
       sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
     } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {
-      replica.writeCrossGroup(request, sink, requestId, this.#turn.nowMs());
+      replica.locks.write(request, sink, requestId, this.#turn.nowMs());
     } else if (request.kind !== "openSession" && !isSoundStamp(request.stamp)) {
       sink.reply(
         requestId,

@@ -109,21 +109,22 @@ export class BackupService {
     if (host.replicaOf(shard) !== replica || !replica.isLeader) return NO_LEADER;
     if (replica.shards.first !== shard)
       return errorResponse("BAD_REQUEST", `no group begins at shard ${shard}`);
-    if (replica.hadStrictBatch && !knowsBatches) return OLD_BACKUP_PROGRAM;
+    const machine = replica.machine!;
+    if (machine.hadStrictBatch && !knowsBatches) return OLD_BACKUP_PROGRAM;
     return this.#streams.open(stream, () => {
-      const { shards, appliedIndex: index, logTimeMs, isPinned } = replica;
-      const { space, ...state } = replica.stateForBackup();
+      const { shards, appliedIndex: index, logTimeMs } = replica;
       const head: GroupHead = {
         shards,
         index,
         logTimeMs,
-        isPinned,
-        ...state,
-        ...(replica.locksChangedMs !== undefined && { hasBatches: true }),
+        isPinned: machine.isPinned,
+        revision: machine.data.revision,
+        ...replica.currentTime(),
+        ...(machine.locks.changedMs !== undefined && { hasBatches: true }),
       };
       return {
         opened: { kind: "value", value: new Uint8Array(encodeObject({ ...head, node: self })), ageMs: 0 },
-        cursor: new RowCursor(space, logTimeMs),
+        cursor: new RowCursor(replica.space!, logTimeMs),
       };
     });
   }

@@ -47,7 +47,8 @@ export class GroupReports {
       const shard = shardOfGroup(replica.group);
       const set = shards[shard];
       if (set === undefined) continue;
-      const { membersIndex, term, isPinned } = replica;
+      const { membersIndex, term } = replica;
+      const isPinned = replica.machine?.isPinned === true;
       const known = set.current;
       const isUnrecorded = set.shards.first !== shard || (isPinned && !set.isPinned);
       const isChanged =

@@ -233,7 +233,6 @@ export class ReplicaFactory {
       legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {
-        machine,
         recordedShards: () => membership.replicaSets[first]!.shards,
         needsSnapshots: widthOf(initialRangeOf(membership.savedMetadata, first)) > 1,
         addChild: this.#addChild,

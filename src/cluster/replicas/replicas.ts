@@ -46,7 +46,6 @@ export class Replicas {
   readonly reports: GroupReports;
   readonly #deps: ReplicasDependencies;
   readonly #factory: ReplicaFactory;
-  readonly #machines = new Map<GroupId, KeyValueMachine>();
   /** Shards without a replica whose leaderless records are deleted; `false`: that has begun. */
   readonly #erased = new Map<ShardId, boolean>();
   readonly #isRangeStored = new WeakMap<Replica, boolean>();
@@ -101,14 +100,12 @@ export class Replicas {
 
   /** The data of the groups that this node leads. */
   get ledData(): readonly GroupData[] {
-    return this.#deps.host.replicas.flatMap(
-      ({ isLeader, group }) => (isLeader && this.machineOf(group)?.data) || [],
-    );
+    return this.#deps.host.replicas.flatMap(({ isLeader, machine }) => (isLeader && machine?.data) || []);
   }
 
   /** The state machine of this node's replica of a group. */
   machineOf(group: GroupId): KeyValueMachine | undefined {
-    return this.#machines.get(group);
+    return this.#deps.host.group(group)?.machine;
   }
 
   /**
@@ -134,7 +131,7 @@ export class Replicas {
       const isOurs = isReplicaNode(set, self);
       if (replica !== undefined) {
         if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
-        if (set.split !== undefined && !this.#hasExpired(set.split)) replica.requestSplit(set.split);
+        if (set.split !== undefined && !this.#hasExpired(set.split)) replica.splits.request(set.split);
         if (!isOurs && replica.canBeRemoved(set.current) && this.#areSplitsFlushed())
           this.#destroy(replica, set);
       } else if (host.canTake(set.shards)) {
@@ -176,7 +173,6 @@ export class Replicas {
     const { first, end } = replica.shards;
     env.log.info("destroys a replica that others have taken over", { shard: first });
     host.remove(replica);
-    this.#machines.delete(replica.group);
     // If either range is from before a split, this node may still be a member of the child.
     this.#eraseLeaderless(shardRange(first, Math.min(end, recorded.end)));
   }
@@ -239,7 +235,6 @@ export class Replicas {
     const needsFloor = floor.index === 0 && !this.#isInitialRange(shards);
     const replica = this.#factory.build(group, machine, meta, needsFloor ? LOG_ORIGIN : floor);
     for (const shard of shardsIn(shards)) this.#erased.delete(shard);
-    this.#machines.set(group, machine);
     host.add(replica);
     return replica;
   }

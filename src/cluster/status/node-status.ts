@@ -62,6 +62,8 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
   const certificate = sources.certificate();
   const leaderless = sources.leaderless();
   const transactions = transactionStatus(sources);
+  // An import mark keeps a leader from deleting expired keys.
+  const isHolding = host.replicas.some(({ isLeader, machine }) => isLeader && machine?.data.expiry.isHolding);
   return {
     id: sources.self.id,
     address: sources.self.address,
@@ -71,7 +73,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     uptimeMs: sources.uptimeMs(),
     readOnly: host.readOnlyReason !== undefined,
     ...(sources.isRestoring && { isRestoring: true }),
-    ...(host.replicas.some((replica) => replica.holdsExpiredKeys) && { holdsExpiredKeys: true }),
+    ...(isHolding && { holdsExpiredKeys: true }),
     ...(sources.import && { import: sources.import }),
     readiness: sources.readiness,
     peers: sources.peers(),
@@ -118,11 +120,14 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
 }
 
 function transactionStatus({ host, coordinator }: StatusSources): TransactionStatus | undefined {
-  if (coordinator === undefined && host.replicas.every(({ locksChangedMs }) => locksChangedMs === undefined))
+  if (
+    coordinator === undefined &&
+    host.replicas.every(({ machine }) => machine?.locks.changedMs === undefined)
+  )
     return undefined;
   const locks = host.replicas.flatMap((replica) => {
-    if (replica.locks === undefined) return [];
-    const { count, sinceMs, waiting } = replica.locks;
+    if (replica.locks.held === undefined) return [];
+    const { count, sinceMs, waiting } = replica.locks.held;
     return { shard: replica.shards.first, count, ageMs: replica.currentTime().clockMs - sinceMs, waiting };
   });
   return { locks, ...(coordinator && { coordinator }) };

@@ -162,7 +162,7 @@ export class ChangeFeed {
     if (error !== undefined) return error;
     const mayServe = replica.isLeader || request.isFallback;
     if (!mayServe || replica.isInstalling) return NOT_CURRENT;
-    if (request.filters === undefined && !request.knowsBatches && replica.hadStrictBatch)
+    if (request.filters === undefined && !request.knowsBatches && replica.machine?.hadStrictBatch)
       return OLD_BACKUP_PROGRAM;
     const log = this.#deps.logStore.group(replica.group);
     // The log of a removed replica is empty.
@@ -185,7 +185,11 @@ export class ChangeFeed {
     waiting.add(read, this.#deps.clock.nowMs());
     // Only an entry advances the time up to which such a group is complete.
     const { replica, request } = read;
-    if (request.filters === undefined && replica.locksChangedMs !== undefined && this.#isIdle(replica))
+    if (
+      request.filters === undefined &&
+      replica.machine?.locks.changedMs !== undefined &&
+      this.#isIdle(replica)
+    )
       replica.proposeRaw(undefined);
   }
 
@@ -196,13 +200,17 @@ export class ChangeFeed {
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
-    const { locks, locksChangedMs, logTimeMs } = replica;
+    const { locks, machine, logTimeMs } = replica;
+    const locksChangedMs = machine?.locks.changedMs;
     const isAtEnd = page.next.index > replica.appliedIndex;
     // The locks at the end of the page are unknown if they have changed since, or if some of its shards have
     // left the group.
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
-    const timeMs = Math.min(isAtEnd ? logTimeMs : page.timeMs, locks?.sinceMs ?? Number.POSITIVE_INFINITY);
+    const timeMs = Math.min(
+      isAtEnd ? logTimeMs : page.timeMs,
+      locks.held?.sinceMs ?? Number.POSITIVE_INFINITY,
+    );
     // The clock of the next leader may be behind. That only misdates a local write, but it would divide a
     // transaction.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;

@@ -39,7 +39,7 @@ export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entr
     counts.bytes += key.length + storedBytesOf(entry);
   }
   return [...scanned].flatMap(([keyspace, counts]) => {
-    const counter = replica.counters!.use(shard, keyspace);
+    const counter = replica.machine!.data.counters.use(shard, keyspace);
     if (counter.advance(logTimeMs, logTimeMs, { entries }) !== "done") return [];
     const { keys, expiring, bytes } = counter;
     const found = JSON.stringify({ keys, expired: counter.expiredAt(logTimeMs), expiring, bytes });

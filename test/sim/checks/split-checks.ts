@@ -101,7 +101,7 @@ export class SplitChecks {
 
   /** Called whenever a node sends something, because it may crash right after a reply. */
   notePin(machine: SimulatedMachine): void {
-    if (machine.components?.host.group(FIRST_GROUP)?.isPinned) this.counts.pins = 1;
+    if (machine.components?.host.group(FIRST_GROUP)?.machine?.isPinned) this.counts.pins = 1;
   }
 
   /**

@@ -214,7 +214,7 @@ test("a blocked client is woken although the coordinator has restarted within it
   const { generation } = commits;
   const reply = cluster.send(n1, ["BLPOP", A, B, "0"]);
   await cluster.until(() => cluster.hasLocks(n1, 2));
-  const refusal = spyOn(cluster.replicaOn(n1, 2)!, "writeCrossGroup").mockImplementation((_write, sink, id) =>
+  const refusal = spyOn(cluster.replicaOn(n1, 2)!.locks, "write").mockImplementation((_write, sink, id) =>
     sink.reply(id, errorResponse("READ_ONLY", "the disk is full")),
   );
   await cluster.wait(1500);

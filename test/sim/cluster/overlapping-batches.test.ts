@@ -33,9 +33,9 @@ function load(cluster: SeveralGroups): { stop(): Promise<number> } {
 /** Sends a step at fixed intervals, and delays each commit, so that requests wait at every one. */
 function loadSlowCommits(cluster: SeveralGroups, delayMs: number, commands: Words[]): void {
   const { clock, machines } = cluster;
-  const replica = cluster.replicaOn(machines[0], 0)!;
-  const write = replica.writeCrossGroup.bind(replica);
-  replica.writeCrossGroup = (...args) => {
+  const { locks } = cluster.replicaOn(machines[0], 0)!;
+  const write = locks.write.bind(locks);
+  locks.write = (...args) => {
     if (args[0].kind === "coordinatorWrite") clock.timer(delayMs, () => write(...args));
     else write(...args);
   };
@@ -98,7 +98,7 @@ test("reads that wait for a lock are answered soon after their leader has handed
     return await cluster.send(n2, ["GET", A]);
   });
   await cluster.wait(5);
-  await cluster.until(() => cluster.replicaOn(n2, 1)!.locks?.waiting);
+  await cluster.until(() => cluster.replicaOn(n2, 1)!.locks.held?.waiting);
   await cluster.lead(1, n3);
   for (const reply of await cluster.run(Promise.all(reads))) expect(reply).toMatch(/^\d+$/);
   expect(clock.nowMs() - startedMs).toBeLessThan(1000);

@@ -86,7 +86,7 @@ async function start() {
         index = message.entries.find((entry) => splitIn(entry) !== undefined)?.index;
         if (index !== undefined) network.filters.add(filter);
       });
-    parentOn(leader)!.requestSplit(SPLIT);
+    parentOn(leader)!.splits.request(SPLIT);
     await until(() => index);
     return index!;
   };
@@ -141,7 +141,7 @@ test("a write that arrives behind the entry of a split goes to the child", async
 test("a node creates no child from the metadata while its parent still has the upper shards", async () => {
   const { follower, until, wait, propose } = await start();
   await propose((group, _from, to) => group === PARENT && to === follower.name);
-  await until(() => !parentOn(follower)!.isRangeRecorded);
+  await until(() => !parentOn(follower)!.splits.isRecorded);
   await wait(1500);
   expect(childOn(follower)).toBeUndefined();
 });
@@ -156,7 +156,7 @@ test("the child of a parent that was installed from a snapshot finds its data af
   await until(() => parentOn(follower)!.appliedIndex === parentOn(leader)!.appliedIndex);
   await wait(200);
   await propose();
-  await until(() => childOn(follower)?.isRangeRecorded);
+  await until(() => childOn(follower)?.splits.isRecorded);
   void follower.components!.engine.flush();
   await wait(200);
   follower.end("killed");
@@ -170,7 +170,7 @@ test("the removal of a parent leaves the data of its child", async () => {
   void leader.execute(PUT_UPPER, "redirect");
   await until(() => leader.oldestCall === undefined);
   await propose();
-  await until(() => childOn(follower)?.isRangeRecorded);
+  await until(() => childOn(follower)?.splits.isRecorded);
   follower.components!.host.remove(parentOn(follower)!);
   await wait(500);
   expect(follower.digest(UPPER)).toEqual(leader.digest(UPPER)!);
@@ -182,7 +182,7 @@ test("the child deletes the keys that got their deadline in the parent", async (
   void leader.execute({ ...PUT_UPPER, ...expiring }, "redirect");
   await until(() => leader.oldestCall === undefined);
   await propose();
-  await until(() => childOn(leader)?.isRangeRecorded);
+  await until(() => childOn(leader)?.splits.isRecorded);
   const { data } = leader.components!.replicas.machineOf(CHILD)!;
   const { revision } = data;
   await wait(2000);
@@ -219,7 +219,7 @@ test("a transaction that only reads several shards pins the group before its rep
   });
   await until(() => replies);
   expect(replies!.at(-1)).toEqual(["0", "0"]);
-  expect(parentOn(leader)!.isPinned).toBe(true);
+  expect(parentOn(leader)!.machine!.isPinned).toBe(true);
 });
 
 test("a voter that skipped the split elects a leader of the child, and then gets its data", async () => {
@@ -279,7 +279,7 @@ test("a configuration that follows an unapplied split does not count for the upp
   const { leader, follower, other, until, propose } = await start();
   const index = logIndex(await propose((_group, _from, to) => to === follower.name));
   const parent = parentOn(leader)!;
-  await until(() => parent.appliedIndex > index && parent.isRangeRecorded);
+  await until(() => parent.appliedIndex > index && parent.splits.isRecorded);
   parent.followMembers({ voters: idsOf(leader, other), learners: [] });
   const log = leader.components!.logStore.group(PARENT);
   await until(() => parent.membersIndex > index && log.lastIndex >= parent.membersIndex);
@@ -303,7 +303,7 @@ test("a group does not split while leaderless keyspaces keep it in a joint confi
   const parent = parentOn(leader)!;
   parent.followMembers({ voters: idsOf(leader, other), learners: [] });
   await wait(100);
-  parent.requestSplit(SPLIT);
+  parent.splits.request(SPLIT);
   await wait(100);
   expect(parent.members.outgoing).toHaveLength(3);
   expect(childOn(leader)).toBeUndefined();
@@ -339,7 +339,7 @@ test("the parent refuses a read of an upper shard that has waited across the spl
 test("a node removes neither replica before its engine has the split", async () => {
   const { leader, follower, other, until, propose } = await start();
   await propose();
-  await until(() => childOn(follower)?.isRangeRecorded);
+  await until(() => childOn(follower)?.splits.isRecorded);
   const drain = {
     kind: "changeMember",
     action: "drain",
@@ -355,9 +355,9 @@ test("a node removes neither replica before its engine has the split", async () 
 test("a pin that is still pending prevents a split", async () => {
   const { leader, wait } = await start();
   parentOn(leader)!.proposeRaw({ kind: "pin", width: 2 });
-  parentOn(leader)!.requestSplit(SPLIT);
+  parentOn(leader)!.splits.request(SPLIT);
   await wait(100);
-  expect(parentOn(leader)!.isPinned).toBe(true);
+  expect(parentOn(leader)!.machine!.isPinned).toBe(true);
   expect(childOn(leader)).toBeUndefined();
 });
 
@@ -383,15 +383,15 @@ test("a member that accepts no entries delays writes for one attempt to split, n
   const { host } = follower.components!;
   Object.defineProperty(host, "isOverwhelmed", { value: true, configurable: true });
   parent.proposeRaw(undefined);
-  parent.requestSplit(SPLIT);
+  parent.splits.request(SPLIT);
   await wait(300);
-  parent.requestSplit(SPLIT);
+  parent.splits.request(SPLIT);
   void leader.execute(PUT_UPPER, "redirect");
   await wait(50);
   expect(parent.hasQueuedWrites).toBe(false);
   Reflect.deleteProperty(host, "isOverwhelmed");
   await wait(1000);
-  parent.requestSplit(SPLIT);
+  parent.splits.request(SPLIT);
   await until(() => childOn(leader));
 });
 
@@ -399,7 +399,7 @@ test("a recovered leader that has missed a split executes nothing until it has r
   const { leader, follower, other, until, wait, propose } = await start();
   await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name);
   const parent = parentOn(follower)!;
-  await until(() => !parent.isRangeRecorded);
+  await until(() => !parent.splits.isRecorded);
   for (const machine of [leader, other]) machine.end("killed");
   parent.continueAlone(logIndex(0));
   const entries = ["b", "a"].map((key) => ({ key: utf8(key), value: utf8(key) }));

@@ -29,7 +29,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   mutant(
     "archive-ignores-locks",
     "src/replica/feed/change-feed.ts",
-    "locks?.sinceMs ?? Number.POSITIVE_INFINITY",
+    "locks.held?.sinceMs ?? Number.POSITIVE_INFINITY",
     "Number.POSITIVE_INFINITY",
   ),
   mutant(

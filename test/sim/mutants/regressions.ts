@@ -88,7 +88,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "parent-announces-its-term-for-the-child",
     "src/node/services.ts",
-    "!replica.hasPendingSplit",
+    "!replica.splits.pending?.isInLog",
     "true",
   ),
   mutant(

@@ -35,8 +35,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "later-leader-inherits-the-term-of-the-split",
-    REPLICA,
-    " && term === entry.term && term === child.term",
+    SPLITTER,
+    " && term === entry.term && term === childCore.term",
     "",
   ),
   mutant(
@@ -60,14 +60,14 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "parent-compacts-before-the-split-is-recorded",
     REPLICA,
-    "mayForget && this.isRangeRecorded",
+    "mayForget && this.splits.isRecorded",
     "mayForget",
   ),
   mutant(
     "members-change-before-the-split-is-recorded",
-    REPLICA,
-    "this.#installer.isInProgress || !this.isRangeRecorded",
-    "this.#installer.isInProgress",
+    SPLITTER,
+    "!this.isRecorded || this.pending?.isInLog",
+    "this.pending?.isInLog",
   ),
   mutant(
     "removed-parent-deletes-its-former-range",
@@ -79,13 +79,13 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "replica-is-removed-during-a-replay",
     REPLICA,
-    "if (this.#splitter?.pending.isReplaying) return false;",
+    "if (this.splits.pending?.isReplaying) return false;",
     "",
   ),
   mutant(
     "snapshot-is-accepted-during-a-replay",
     REPLICA,
-    "if (!this.#splitter?.pending.isReplaying) this",
+    "if (!this.splits.pending?.isReplaying) this",
     "this",
   ),
   mutant(
@@ -111,11 +111,11 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant("empty-child-campaigns", REPLICAS, "needsFloor ? LOG_ORIGIN : floor", "floor"),
   mutant(
     "later-members-of-the-parent-count-for-the-child",
-    REPLICA,
-    " && !splitter.pending.separates(shard)",
+    SPLITTER,
+    " && !this.pending.separates(shard)",
     "",
   ),
-  mutant("members-change-before-the-split-is-applied", REPLICA, "this.hasPendingSplit", "false"),
+  mutant("members-change-before-the-split-is-applied", SPLITTER, " || this.pending?.isInLog", ""),
   mutant("pinned-group-splits", PROPOSER, "(isForced || !machine.isPinned)", "true"),
   mutant("expired-request-causes-a-split", REPLICAS, " && !this.#hasExpired(set.split)", ""),
   mutant("read-does-not-pin", READER, "transaction.scope.needsPin && !machine.isPinned", "false"),

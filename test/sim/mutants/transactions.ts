@@ -97,7 +97,7 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   mutant("lock-overtakes-a-finish", PARTICIPANT, "if (this.locks.isHeldByOther(id))", "if (false)"),
   mutant(
     "batches-starve-a-read",
-    "src/replica/replica.ts",
+    "src/replica/locks/replica-locks.ts",
     "this.#behindWaitingReads(request), sink",
     "request, sink",
   ),

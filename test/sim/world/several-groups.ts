@@ -146,7 +146,7 @@ export class SeveralGroups {
 
   /** Whether the node has applied a lock in the shard's group. */
   hasLocks(machine: SimulatedMachine, shard: number): boolean {
-    return this.replicaOn(machine, shard)?.locks !== undefined;
+    return this.replicaOn(machine, shard)?.locks.held !== undefined;
   }
 
   /** Makes a node the leader of the shard's group. */
