@@ -1,9 +1,10 @@
 /**
- * The names of Redis' commands. With them, a misspelled command is a usage error that needs no connection.
+ * The names of Redis' commands. The command line uses them to reject a misspelled command without connecting.
+ * It may not import the server's command table, so `redis-command.test.ts` keeps both lists equal.
  */
 import { fromUtf8 } from "../../lib/bytes.ts";
 
-/** By the groups of Redis' documentation. */
+/** The names, grouped as in Redis' documentation. */
 export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   strings: words(`append cad cas decr decrby delex delifeq digest get getdel getex getrange getset incr incrby
     incrbyfloat increx lcs mget mset msetex msetnx psetex set setex setnx setrange strlen substr`),
@@ -36,7 +37,7 @@ export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> =
     spublish status swapdb time wait waitaof`),
 };
 
-/** These need a connection that lasts, so only the prompt runs them. */
+/** Commands that need a lasting connection. Only the interactive prompt runs them. */
 export const CONNECTION_COMMANDS =
   words(`asking auth discard exec hello monitor multi psubscribe punsubscribe quit readonly
   readwrite reset select ssubscribe subscribe sunsubscribe unsubscribe unwatch watch`);

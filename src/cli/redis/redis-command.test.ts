@@ -7,7 +7,7 @@ import { COMMANDS } from "../../server/redis/commands/command-table.ts";
 import { runOnce } from "../cli.ts";
 import type { Look } from "../look.ts";
 import { Repl, type ReplParts } from "../repl.ts";
-import { isRedisCommand } from "./command-names.ts";
+import { CONNECTION_COMMANDS, REDIS_COMMAND_NAMES } from "./command-names.ts";
 
 const { node, port } = (await startMemoryNodes(1))[0]!;
 const address = `127.0.0.1:${port}`;
@@ -48,8 +48,10 @@ async function shell(...args: string[]): Promise<[code: number, output: string]>
   return [code, output];
 }
 
-test("the command line knows the name of every Redis command", () => {
-  expect(COMMANDS.map(({ name }) => name).filter((name) => !isRedisCommand(name))).toEqual([]);
+test("the command line knows exactly the names of the command table", () => {
+  expect([...REDIS_COMMAND_NAMES, ...CONNECTION_COMMANDS].sort()).toEqual(
+    COMMANDS.map(({ name }) => name).sort(),
+  );
 });
 
 test("the prompt runs Redis commands, and its own keep their meaning", async () => {
