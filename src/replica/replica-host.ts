@@ -48,20 +48,23 @@ import { WritePacer } from "./write-pacer.ts";
 export interface HostTimings extends LogFlusherOptions {
   /** A quiescent group considers its leader dead once the leader's node has been silent for this long. */
   readonly silentLeaderMs: number;
-  /** A request that waits longer is answered with an error. */
+  /** A request that waits longer than this is answered with an error. */
   readonly requestTimeoutMs: number;
   /** How often logs are compacted, members changed and leaders balanced. */
   readonly maintenanceMs: number;
   /** At shutdown, handing over leadership may take this long. */
   readonly handoverMs: number;
-  /** Preferred leaders campaign this long after a majority of a new group was connected. */
+  /**
+   * The preferred leader of a new group campaigns once a majority of the group has been connected for this
+   * long.
+   */
   readonly settleMs: number;
 }
 
 export interface HostDependencies {
   readonly env: Pick<Env, "clock" | "log">;
   readonly self: NodeId;
-  /** The members that a group should have; `undefined` while the cluster has not decided. */
+  /** Returns the members that a group should have, or `undefined` while the cluster has not decided. */
   readonly desiredMembers: (group: GroupId) => Members | undefined;
   readonly leaderPreference: LeaderPreference;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
@@ -73,7 +76,7 @@ export interface HostDependencies {
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
-  /** Called from within long work, after the heartbeats were sent. */
+  /** Called while long work blocks the event loop, each time that `keepAlive` has sent heartbeats. */
   readonly onKeepAlive?: () => void;
   readonly engine: Engine;
   readonly buffer: ApplyBuffer;
@@ -81,17 +84,17 @@ export interface HostDependencies {
   readonly seals: SealTracker;
   readonly stats: RequestStats;
   /**
-   * The log keeps entries for watchers and for members that lag, up to this size. Beyond it members get a
-   * snapshot.
+   * The log keeps entries for watchers and for members that lag, up to this size. If the log is larger, a
+   * member that lags gets a snapshot instead.
    */
   readonly logBytesMax: number;
   /** How long the log keeps applied entries for watchers. */
   readonly historyMs: number;
   readonly freeDiskBytes: () => number;
-  /** The limit of waiting requests per replica, for `queues`. */
+  /** The maximum number of waiting requests per replica. The host only reports it, in `queues`. */
   readonly waitingRequestsMax: number;
   readonly network: PeerNetwork;
-  /** The log cannot be trusted any more, or an invariant is broken: the node must stop at once. */
+  /** Called if the log cannot be trusted or an invariant is broken. The node must stop at once. */
   readonly onFatal: (error: Error) => void;
   /** Called with each tick. */
   readonly onTick: () => void;
@@ -110,22 +113,22 @@ const READ_BYTES_PER_TURN = 512 * 1024;
 const LATE_TICKS = 1.5;
 /**
  * When long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its
- * quiescent replicas. That is well within an election timeout.
+ * quiescent replicas. The resulting delay is well within an election timeout.
  */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
-  /** The time for Redis commands in a turn: once for writes, and once for reads. */
+  /** Limits the time that Redis commands take in a turn. Writes and reads each get a full budget. */
   readonly budget: TurnBudget;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Replica>();
-  /** The same replicas by group: the system group comes first. */
+  /** The replicas of `#groups`, sorted by group id. The system group comes first. */
   #replicas: Replica[] = [];
-  /** By shard: the replica that last took it. That replica may have given it up since. */
+  /** For each shard, the replica that last held it. That replica may have lost the shard in a split since. */
   readonly #byShard = new Array<Replica | undefined>(SHARDS_MAX).fill(undefined);
   readonly #active = new ActiveReplicas();
   /** Groups that this node leads and whose members are being changed. */
@@ -137,9 +140,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #awake = new Set<Replica>();
   /** The replicas of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
   #advancing = new Set<Replica>();
-  /** Replicas with postponed reads, in the order in which they answer one each. */
+  /** Replicas with postponed reads, in round-robin order. Each answers one read and moves to the end. */
   readonly #postponing = new Set<Replica>();
-  /** Replicas whose writes did not fit into the budget, in the order in which they get the next one. */
+  /** Replicas whose writes did not fit into a turn's time budget, in the order in which they will resume. */
   readonly #overBudget = new Set<Replica>();
   readonly #readTurn: ReadTurn = { bytesLeft: 0 };
   #turnScheduled = false;
@@ -206,7 +209,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#scheduleTick();
   }
 
-  /** Takes a replica. Its shards must have none here (`canTake`). */
+  /** Adds a replica. No other replica on this node may have one of its shards (`canTake`). */
   add(replica: Replica): void {
     if (replica.group !== SYSTEM_GROUP) {
       const { shards } = replica;
@@ -214,25 +217,25 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       this.#byShard.fill(replica, shards.first, shards.end);
     }
     this.#groups.set(replica.group, replica);
-    // Inserted in order: sorting again for each of a thousand replicas at a start leaves tens of megabytes of
-    // garbage.
+    // Insert in order. Sorting again for each of a thousand replicas at startup would leave tens of megabytes
+    // of garbage.
     const at = this.#replicas.findLastIndex(({ group }) => group < replica.group) + 1;
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
     // A flush may write the start of the replica's log before the replica's first turn. The replica must
-    // learn of that flush, or it would hold its votes back until the next one.
+    // learn of that flush, or it would hold its votes back until the next flush.
     this.#flusher.advanced(replica);
-    // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as
-    // expired.
+    // The new replica's log time may be earlier than that of the other groups, and the engine must not drop
+    // the new replica's keys as expired.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
     this.wake(replica);
   }
 
   /**
-   * Whether no replica on this node has one of the shards, or would have it after a crash, and nothing is
-   * left of a removed one.
+   * Whether a new replica may take these shards. It may not while another replica on this node has one of
+   * them or would have one after a crash, or while the data of a removed replica is still being deleted.
    */
   canTake(shards: ShardRange): boolean {
     for (let shard: number = shards.first; shard < shards.end; shard++) {
@@ -271,7 +274,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#replicas;
   }
 
-  /** The replicas that get ticks, in any order. The others are idle, which `ActiveReplicas` calls resting. */
+  /**
+   * The replicas that get ticks, in any order. All other replicas are idle, which `ActiveReplicas` calls
+   * resting.
+   */
   get active(): Iterable<Replica> {
     return this.#active;
   }
@@ -293,8 +299,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * The shards that this node leads. Code that runs with every tick passes `active`, because a node can have
-   * a thousand replicas at rest.
+   * The shards that this node leads. Code that runs with every tick passes `active` as `among`, because a
+   * node can have a thousand idle replicas.
    */
   *ledShards(among: Iterable<Replica> = this.#replicas): Generator<ShardId> {
     if (this.#stopped) return;
@@ -312,20 +318,23 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#isApplying;
   }
 
-  /** Why this node accepts no writes; `undefined`: it does. */
+  /** The reason why this node refuses writes, or `undefined` if it accepts them. */
   get readOnlyReason(): string | undefined {
     return this.#flusher.diskFull ?? this.#deps.engine.readOnlyReason;
   }
 
   /**
-   * Whether this node declines to lead, because its disk is slow or full or it is stopping. It tells the
-   * other nodes.
+   * Whether this node declines to lead, because its disk is slow or full or it is stopping. The node reports
+   * this state to its peers.
    */
   get declinesToLead(): boolean {
     return this.#flusher.disk.isSlow || this.#isStopping || this.readOnlyReason !== undefined;
   }
 
-  /** Whether this node leads the group, declines to, and has found a node that can take over at once. */
+  /**
+   * Whether this node leads the group, wants to give up leadership, and has found a node that can take over
+   * at once.
+   */
   isHandingOver(replica: Replica): boolean {
     return this.declinesToLead && this.#balancer.successor(replica) !== undefined;
   }
@@ -335,7 +344,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#flusher.disk;
   }
 
-  /** `node` reported whether it declines to lead. */
+  /** Records a peer's report of whether it declines to lead. */
   heardWhetherDeclines(node: NodeId, declines: boolean): void {
     this.#balancer.heardWhetherDeclines(node, declines);
   }
@@ -366,10 +375,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     ];
   }
 
-  /** The replica has work for the end of this turn. */
+  /** Schedules the replica to be driven at the end of this turn. */
   wake(replica: Replica): void {
     if (this.#awake.has(replica)) return;
-    // Work of a removed replica may end after its removal.
+    // Asynchronous work, such as a read from the disk, may end after its replica was removed.
     if (this.#groups.get(replica.group) !== replica) return;
     this.#awake.add(replica);
     this.#scheduleTurn();
@@ -379,7 +388,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const replica = this.#groups.get(group);
     if (this.#stopped || !this.#deps.mayTakePart()) return;
     if (replica === undefined) {
-      // A message never creates a replica, because it could race with the split that creates the same one.
+      // A message never creates a replica, because that could race with the split that creates the same
+      // replica.
       this.#byShard[shardOfGroup(group)]?.splits.pending?.hold(group, { message, sentMs });
       return;
     }
@@ -396,7 +406,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   connected(node: NodeId): void {
     this.#balancer.connected(node, this.#deps.env.clock.nowMs());
-    // The node may have been away and know no leaders: quiescent groups must send heartbeats again.
+    // The peer may have been down and know no leaders, so quiescent groups must send heartbeats again.
     for (const replica of this.#replicas) {
       this.#active.activate(replica);
       replica.connected(node);
@@ -409,7 +419,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Hands over all leadership that another node can take: this node is about to stop. Resolves when that is
+   * Before a shutdown, transfers every leadership that another node can take. Resolves when the transfers are
    * done and the writes proposed here are answered, or after `handoverMs`.
    */
   async handOver(): Promise<void> {
@@ -435,7 +445,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  /** Begins to transfer every leadership that another node can take. Returns their number. */
+  /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
   #transferAll(): number {
     let count = 0;
     for (const replica of this.#replicas) {
@@ -498,7 +508,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#busyMs += spentMs;
   }
 
-  /** Replicas take turns, so that a queue of scripts in one of them cannot starve the others. */
+  /**
+   * Resumes the replicas in round-robin order, so that one with many queued scripts cannot starve the rest.
+   */
   #resumeWrites(advanced: Set<Replica>): void {
     for (const replica of this.#overBudget) {
       if (this.budget.isSpent) return;
@@ -524,14 +536,14 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients
-   * for long.
+   * Answers short reads at once. Long reads share `READ_BYTES_PER_TURN`, so that they do not delay other
+   * clients for long.
    */
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
-    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while there are
-    // any.
+    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while postponed
+    // reads wait.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
@@ -565,13 +577,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer.update();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
-      // Queued writes may have waited for `isTimeSettled`, and no event reports that it has changed.
+      // Queued writes may have waited for `isTimeSettled`, and no event reports when `isTimeSettled` becomes
+      // true.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
     }
     for (const [leader, replicas] of this.#active.resting) {
-      // Asking about a node makes the network ping it, so only leaders of resting replicas are asked about.
+      // `#isSilent` makes the network ping the node, so call it only for leaders that have resting replicas
+      // here.
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
@@ -593,9 +607,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * While the disk has no room for the log or for tables, this node refuses writes. So it transfers its
-   * leaderships at once. It repeats that soon, because a successor may not have had the whole log at the
-   * first attempt.
+   * While the disk has no room for the log or for tables, this node refuses writes. So the node transfers its
+   * leaderships at once. It retries after `HANDOVER_RETRY_MS`, because a successor may not have had the whole
+   * log at the first attempt.
    */
   #handOverWhenFull(nowMs: number): void {
     if (this.readOnlyReason === undefined || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
@@ -605,7 +619,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /**
    * Whether a leader's node has been silent for so long that it counts as dead. Quiescent groups send no
-   * heartbeats, so this is how they detect a failure.
+   * heartbeats, so they detect a failed leader by the silence of its node.
    */
   #isSilent(leader: NodeId | undefined): boolean {
     const { network, self, timings } = this.#deps;
@@ -636,8 +650,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * The cluster's decisions may have changed: moves the groups that this node leads towards their desired
-   * members.
+   * Moves the groups that this node leads towards their desired members. To be called when the cluster
+   * metadata may have changed.
    */
   followMembers(): void {
     this.#changingMembers.clear();
@@ -651,7 +665,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       return;
     }
     this.#changingMembers.add(replica);
-    // The next step waits for answers to heartbeats, which a group at rest does not send.
+    // The next membership change waits for replies to heartbeats, and a resting replica sends no heartbeats.
     this.#active.activate(replica);
   }
 

@@ -96,21 +96,24 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 
 const NO_ENTRIES: readonly Entry[] = [];
 /**
- * A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of
- * values.
+ * Once a replica has rewritten this many bytes of values in a turn, it leaves further entries to the next
+ * turn.
  */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
-/** A follower withholds its acknowledgements while more bytes of committed entries wait for the disk. */
+/**
+ * A follower withholds its acknowledgements while more than this many bytes of committed entries cannot be
+ * applied, because they wait for reads from the disk.
+ */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /**
- * How many election timeouts a deposed leader waits for the outcome of its writes: normally, and while its
- * disk is flushing.
+ * The number of election timeouts for which a deposed leader waits to learn the outcome of its writes.
+ * `SLOW_DISK_TIMEOUTS` applies instead while its log is being flushed.
  */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
 /**
  * For this long after a stale read, a follower asks its leader for the commit index as soon as it has new
- * entries. It would otherwise apply them only after the next append or heartbeat.
+ * entries. The follower would otherwise apply those entries only after the next append or heartbeat.
  */
 const STALE_READERS_MS = 1_000;
 
@@ -122,12 +125,13 @@ export class Replica {
   readonly space: GroupSpace | undefined;
   readonly splits: Splitter;
   readonly locks: ReplicaLocks;
-  /** What the host may see of the writes and reads that wait. */
+  /** Read-only views of the waiting writes and reads, for the host. */
   readonly writes: Pick<WriteQueue, "limitedCount">;
   readonly reads: Pick<ReadPath, "waiting" | "hasPostponed">;
   /**
-   * The limit of waiting reads. It is proportional to the group's initial number of shards. It must be
-   * generous, because each read of a Redis pipeline is a request of its own, and Redis clients do not retry.
+   * The maximum number of reads that may wait, in proportion to the group's initial number of shards. The
+   * limit must be generous, because each read of a Redis pipeline is a request of its own, and Redis clients
+   * do not retry.
    */
   readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
@@ -141,13 +145,15 @@ export class Replica {
   readonly #acks: HeldAcks;
   readonly #snapshots: SnapshotExchange;
   readonly #installer: SnapshotInstaller;
-  /** The system group has none. */
+  /**
+   * Loads the values that an entry edits before the entry is applied. Is `undefined` for the system group.
+   */
   readonly #lookAhead: ApplyLookAhead | undefined;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
   /**
-   * Whether the last turn left committed entries unapplied to bound its work. They wait while the engine is
-   * behind.
+   * Whether the last turn reached `REWRITTEN_BYTES_PER_TURN` and left committed entries unapplied. Those
+   * entries keep waiting while the engine is behind.
    */
   #hasBacklog = false;
   /** Whether the leader has expired keys to delete. */
@@ -156,13 +162,13 @@ export class Replica {
   #isCounting = false;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
-  /** Ticks since this replica last led the group or had no writes to answer. */
+  /** The number of ticks for which this replica, as a deposed leader, has had unanswered writes. */
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * The state in which `#decidesAlone` was last true. It is cached, because thousands of reads may come
-   * between two writes.
+   * The state in which `#decidesAlone` was last true. Caching the result pays, because thousands of reads may
+   * come between two writes.
    */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
@@ -213,7 +219,7 @@ export class Replica {
     this.splits = new Splitter(deps, { ...parts, installer: this.#installer, replica: this });
   }
 
-  /** Builds a replica from its meta and its log on this node. `buildCore` makes the Raft core. */
+  /** Builds a replica from its stored metadata and its log on this node. `buildCore` makes the Raft core. */
   static recover(
     deps: HostedReplicaDependencies,
     meta: GroupMeta,
@@ -276,7 +282,8 @@ export class Replica {
 
   /**
    * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as
-   * its applied index, which the engine must store with that data. Borrowed until the next call.
+   * its applied index, which the engine must store with that data. The result is borrowed until the next
+   * call.
    */
   metaForSeal(): Uint8Array {
     this.#deps.machine.beforeSeal?.();
@@ -284,8 +291,8 @@ export class Replica {
   }
 
   /**
-   * Takes a write for the shard `home`, to be executed and proposed at the end of this turn. Only on the
-   * leader.
+   * Takes a write for the shard `home`, to be executed and proposed at the end of this turn. Call this method
+   * only on the leader.
    */
   write(home: ShardId, request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const writes = this.#writes;
@@ -298,8 +305,8 @@ export class Replica {
   }
 
   /**
-   * Proposes one command, or none, in an entry of its own. Returns the entry's index; `undefined`: this node
-   * does not lead or is handing over, and the command will not be applied.
+   * Proposes one command, or none, in an entry of its own. Returns the entry's index. Returns `undefined` if
+   * this node is not the leader or is transferring leadership; the command will then not be applied.
    */
   proposeRaw(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     const index = this.#writes.proposeAlone(command);
@@ -308,7 +315,7 @@ export class Replica {
     return index;
   }
 
-  /** Takes a linearizable read, or one that accepts a lease. Only on the leader. */
+  /** Takes a linearizable read, or one that accepts a lease. Call this method only on the leader. */
   read(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#reads.waiting >= this.waitingReadsMax) {
       this.#refuseOverload(sink, requestId);
@@ -320,9 +327,9 @@ export class Replica {
 
   /**
    * Answers a linearizable read of one key without a read round, if this replica is the group's only member
-   * and has applied all committed entries. No other node can have become the leader then. `undefined`: use
-   * `read`. The engine must have all applied entries. The response is borrowed until the next call into the
-   * engine.
+   * and has applied all committed entries. In a group of one, no other node can have become the leader.
+   * Returns `undefined` if the caller must use `read` instead. The engine must have all applied entries. The
+   * response is borrowed until the next call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
@@ -344,7 +351,7 @@ export class Replica {
     return true;
   }
 
-  /** Whether no other node takes part in the group, as far as the log says. */
+  /** Whether this node is the only member in the latest configuration of the log. */
   get isOnlyMember(): boolean {
     return isOnlyMember(this.members, this.#deps.self);
   }
@@ -368,12 +375,14 @@ export class Replica {
     if (this.#reads.hasPostponed || this.#core.hasOutput) this.#deps.wake(this);
   }
 
-  /** Whether a client reads this replica, and so wants to see new entries soon. */
+  /** Whether a client has made a stale read here recently, and so wants new entries to be applied soon. */
   #hasStaleReaders(nowMs: number): boolean {
     return nowMs - this.#lastStaleReadMs < STALE_READERS_MS;
   }
 
-  /** Takes a message that was sent at `sentMs` of this node's clock or later. */
+  /**
+   * Takes a message from another member. The message was sent no earlier than `sentMs` on this node's clock.
+   */
   receive(message: GroupMessage, sentMs = this.#deps.clock.nowMs()): void {
     // During the installation of a snapshot, the core has already replaced its log, but the disk has not. The
     // core gets no messages meanwhile, which Raft tolerates like any other loss.
@@ -400,17 +409,17 @@ export class Replica {
   }
 
   /**
-   * Drops an append that this node's disk cannot take now; the leader sends it again. Its commit index still
-   * tells how old this replica's data is.
+   * Drops an append that this node's disk cannot take now; the leader will send it again. The append's commit
+   * index still tells how old this replica's data is.
    */
   refuse(append: AppendRequest, sentMs: number): void {
     this.#noteCommit(append, sentMs);
   }
 
   /**
-   * Notes the leader's commit index and when it was current, from which stale reads compute their age. A new
-   * leader may not know yet what was committed before its term, so only a commit index of its own term
-   * counts.
+   * Notes the leader's commit index and the time at which that index was current. Stale reads compute their
+   * age from both. A new leader may not know yet what was committed before its term, so only a commit index
+   * of its own term counts.
    */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
@@ -434,7 +443,7 @@ export class Replica {
     if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
   }
 
-  /** The node's pause has ended; see `WritePacer`. */
+  /** Sends the held acknowledgements and resumes the writes, after `WritePacer` has paused them. */
   resumeWrites(): void {
     this.#acks.release(this.term);
     if (this.hasQueuedWrites) this.#deps.wake(this);
@@ -446,7 +455,7 @@ export class Replica {
   }
 
   /**
-   * To be called with every tick, also while the replica is idle. A leader then deletes the keys that have
+   * To be called with every tick, also while the replica is idle. Makes a leader delete the keys that have
    * expired.
    */
   expireKeys(): void {
@@ -456,8 +465,8 @@ export class Replica {
   }
 
   /**
-   * To be called with every tick, also while the replica is idle. Continues the count of limited keyspaces,
-   * and their eviction.
+   * To be called with every tick, also while the replica is idle. Continues to count and evict the keys of
+   * keyspaces that have a size limit.
    */
   enforceLimits(): void {
     const limits = this.#deps.sizeLimits;
@@ -472,9 +481,9 @@ export class Replica {
   }
 
   /**
-   * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`:
-   * a quiescent replica does so too, because its leader may have woken up meanwhile, and would step down
-   * without a reply.
+   * Tells the other members that this one is alive, while a long transaction blocks the event loop. If
+   * `wakes` is set, a quiescent replica sends these messages too, because its leader may have woken up
+   * meanwhile, and would step down without a reply.
    */
   keepAlive(wakes: boolean): void {
     if (wakes && this.isQuiescent) {
@@ -494,8 +503,8 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. That is the
-   * case as soon as it steps down for lack of a majority. A leader that hands over or is deposed waits a
+   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. A leader
+   * that steps down for lack of a majority fails them at once. A leader that hands over or is deposed waits a
    * little first: it usually gets the next leader's entries within milliseconds, and can then give its
    * clients the exact outcome.
    */
@@ -508,7 +517,10 @@ export class Replica {
     else if (led || ++this.#deposedTicks >= this.#ticksToLearn) this.#writes.leadershipLost();
   }
 
-  /** The disk of this node may delay the entries of the next leader. */
+  /**
+   * How long a deposed leader waits for the outcome of its writes. It waits longer during a flush, because
+   * its own disk may delay the next leader's entries.
+   */
   get #ticksToLearn(): number {
     const timeouts = this.#logWrites.isFlushing ? SLOW_DISK_TIMEOUTS : LEARNING_TIMEOUTS;
     return timeouts * this.#deps.limits.electionTicks;
@@ -553,8 +565,8 @@ export class Replica {
   }
 
   /**
-   * Continues the group from this replica alone (`RaftCore.continueAlone`). Returns `false` while a snapshot
-   * replaces the replica.
+   * Makes this replica the group's only member after a majority was lost (`RaftCore.continueAlone`). Returns
+   * `false` while a snapshot is being installed.
    */
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
@@ -590,12 +602,12 @@ export class Replica {
   /**
    * The first half of a replica's turn: proposes the queued writes, adds new entries to the log store's next
    * record, and sends messages. Committed entries wait for `applyCommitted`. Without `mayPropose`, the queued
-   * writes wait unless they fill an entry, so that more can join them.
+   * writes wait unless they fill an entry, so that later writes can share their entry.
    */
   advance(mayPropose: boolean): void {
     if (this.#installer.isInProgress) {
-      // The log must not restart during a flush: entries of the old log could end up behind the mark of the
-      // new one.
+      // The log must not restart during a flush: entries of the old log could be stored after the marker that
+      // starts the new log.
       const installed = this.#logWrites.isFlushing ? undefined : this.#installer.end();
       if (installed === undefined) return;
       this.#logWrites.add(NO_ENTRIES);
@@ -607,8 +619,8 @@ export class Replica {
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
-    // One Output per turn: its committed entries must be applied before the next Output brings more into
-    // memory.
+    // Take only one Output per turn, so that its committed entries are applied before the next Output brings
+    // more entries into memory.
     if (!this.#core.hasOutput) return;
     const output = this.#core.takeOutput();
     if (output.install === undefined) this.#handle(output);
@@ -659,12 +671,15 @@ export class Replica {
     this.#reads.servePostponed(nowMs, turn, this.#moveLogTime);
   }
 
-  /** The log store begins a flush, which includes all that this replica has added so far. */
+  /**
+   * To be called when the log store begins a flush. The flush includes everything that this replica has added
+   * so far.
+   */
   flushStarted(): void {
     this.#logWrites.flushStarted();
   }
 
-  /** The log is durable up to where it was when the flush began. */
+  /** To be called when a flush has ended. Everything that was added before `flushStarted` is durable now. */
   flushEnded(nowMs: number): void {
     const write = this.#logWrites.flushEnded();
     if (write === undefined) return;
@@ -677,10 +692,10 @@ export class Replica {
   /**
    * Compacts the log, and advances the log time of an idle group. To be called about once a second.
    *
-   * - `flushedIndex`: the engine's tables include the entries up to here. A restart must replay the later
-   *   ones, so they stay.
-   * - `oldestSegmentMax`: the segments from this one on are kept for watchers, and the log store wants to
-   *   delete the others.
+   * - `flushedIndex`: the engine's tables include the entries up to this index. Later entries stay in the
+   *   log, because a restart must replay them.
+   * - `oldestSegmentMax`: the log segments from this number on are kept for watchers. The log store wants to
+   *   delete the older segments.
    * - `mayForget`: the log is too large, so entries are dropped even if a member still lacks them. That
    *   member will get a snapshot.
    */
@@ -702,8 +717,8 @@ export class Replica {
 
   /**
    * Proposes an entry without writes if an idle group needs one: to advance the log time, to start its
-   * revisions, or to tell all members that they may compact their logs. Otherwise an idle group would keep
-   * old segments for ever.
+   * revisions, or to tell all members that they may compact their logs. If members never learned that they
+   * may compact, an idle group would keep old log segments forever.
    */
   #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
     let replicatedIndex: LogIndex = this.#core.lastIndex;
@@ -724,8 +739,8 @@ export class Replica {
 
   /**
    * On a leader: takes the next step from the current members to the desired ones, unless a change is in
-   * progress. Returns true while steps remain: call it again soon. `declining`: the nodes that decline to
-   * lead.
+   * progress. Returns `true` while steps remain, and must then be called again soon. `declining` holds the
+   * nodes that decline to lead.
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.splits.allowsMemberChanges) return false;
@@ -740,7 +755,7 @@ export class Replica {
     return this.#core.membership.configuration;
   }
 
-  /** The index of the entry that set the latest members, committed or not; 0: the initial members. */
+  /** The index of the entry that set the latest members, committed or not. Is 0 for the initial members. */
   get membersIndex(): LogIndex {
     return this.#core.membership.index;
   }
@@ -750,14 +765,17 @@ export class Replica {
     return this.#core.memberSince;
   }
 
-  /** Whether `members` are at least as new as what any earlier replica on this node knew. */
+  /**
+   * Whether `members` is at least as new as the configuration of any removed replica of this group on this
+   * node.
+   */
   get hasFormerLog(): boolean {
     return this.#core.hasFormerLog;
   }
 
   /**
-   * Whether this replica has applied the entry that made it a member. Before that it may lack most of the
-   * data.
+   * Whether this replica has applied the entry that made it a member. Until then, the replica may lack most
+   * of the data.
    */
   get hasJoined(): boolean {
     return this.#state.index > 0 && isMember(this.#state.membership.configuration, this.#deps.self);
@@ -781,7 +799,7 @@ export class Replica {
     );
   }
 
-  /** Answers all waiting requests and releases what the replica holds: it is being removed. */
+  /** Answers all waiting requests and stops sending snapshots. To be called when the replica is removed. */
   close(): void {
     this.#writes.refuseQueued();
     this.#writes.leadershipLost();
@@ -804,15 +822,16 @@ export class Replica {
   }
 
   /**
-   * Other voters that are active and have all committed entries: leadership can move to them without a gap.
+   * The other voters that are active and have all committed entries. Each of them can take over as leader
+   * without catching up first.
    */
   caughtUpMembers(): readonly NodeId[] {
     return caughtUp(this.#core.status());
   }
 
   /**
-   * Proposes an entry for reads that can't be answered without one. It advances the log time to the leader's
-   * clock, and pins the group if one of the reads needs that.
+   * Proposes an entry for reads that can't be answered without one. The entry advances the log time to the
+   * leader's clock, and pins the group if one of the reads needs that.
    */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
@@ -849,8 +868,8 @@ export class Replica {
     if (messagesAfterSync.length > 0 && !this.#logWrites.hold(messagesAfterSync)) {
       for (const message of messagesAfterSync) this.#acks.send(message);
     }
-    // Snapshots begin here, before this turn's entries are applied: now the engine matches the applied index
-    // exactly.
+    // Snapshots begin here, before this turn's entries are applied, because at this point the engine matches
+    // the applied index exactly.
     for (const { to } of output.snapshots) this.#snapshots.begin(to, this.#core.term);
     this.#unapplied =
       this.#unapplied.length === 0 ? output.committed : this.#unapplied.concat(output.committed);
