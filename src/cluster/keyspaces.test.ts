@@ -2,7 +2,13 @@ import { expect, test } from "bun:test";
 import { type GroupId, groupId, keyspaceId } from "../../protocol/ids.ts";
 import type { CreateKeyspace } from "../../protocol/messages.ts";
 import type { Replica } from "../replica/replica.ts";
-import { afterCommand, type KeyspaceCommand, keepCommand, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
+import {
+  afterCommand,
+  type KeyspaceCommand,
+  type KeyspaceMetadata,
+  keepCommand,
+  NO_KEYSPACES,
+} from "../replica/state/keyspaces.ts";
 import { Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 
 /** A node with replicas of two shards, of which it leads the first. */
@@ -13,6 +19,10 @@ function setUp() {
   const shard = (group: number, isLeader: boolean) => ({
     group: groupId(group),
     isLeader,
+    machine: {
+      keyspaceCommand: (metadata: KeyspaceMetadata) =>
+        metadata.drops > drops.get(groupId(group))! ? keepCommand(metadata) : undefined,
+    },
     proposeRaw: () => void proposedTo.push(groupId(group)),
   });
   const shards = [shard(0, true), shard(1, true), shard(2, false)] as unknown as readonly Replica[];
@@ -20,9 +30,6 @@ function setUp() {
   const drops = new Map([1, 2].map((group) => [groupId(group), 0]));
   const keyspaces = new Keyspaces({
     host: { systemReplica: shards[0]!, replicas: shards },
-    machineOf: (group) => ({
-      keyspaceCommand: (metadata) => (metadata.drops > drops.get(group)! ? keepCommand(metadata) : undefined),
-    }),
     onQuorumChange: (live) => void changes.push([...live]),
   });
   let metadata = NO_KEYSPACES;

@@ -5,7 +5,7 @@
 
 import { NO_LEADERLESS_LIMIT, type SizeLimits } from "../../protocol/client/keyspaces.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { GroupId, KeyspaceId } from "../../protocol/ids.ts";
+import type { KeyspaceId } from "../../protocol/ids.ts";
 import type {
   ChangeKeyspace,
   ClientResponse,
@@ -18,7 +18,6 @@ import type {
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
-import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
@@ -38,8 +37,6 @@ const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
-  /** The state machine of this node's replica of a group. */
-  readonly machineOf: (group: GroupId) => Pick<KeyValueMachine, "keyspaceCommand"> | undefined;
   /**
    * Called after each change, while there are leaderless keyspaces or were some. `next`: the id of the next
    * keyspace; this node has not heard of later ones.
@@ -127,10 +124,10 @@ export class Keyspaces {
    * a second.
    */
   propagateDrops(): void {
-    const { host, machineOf } = this.#deps;
+    const { host } = this.#deps;
     for (const shard of host.replicas) {
       if (!shard.isLeader || shard === host.systemReplica) continue;
-      const missing = machineOf(shard.group)?.keyspaceCommand(this.#metadata);
+      const missing = shard.machine?.keyspaceCommand(this.#metadata);
       if (missing !== undefined) shard.proposeRaw(missing);
     }
   }

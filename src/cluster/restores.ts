@@ -3,12 +3,10 @@
  * follow.
  */
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
-import type { GroupId } from "../../protocol/ids.ts";
 import type { ChangeRestore, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
-import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { type ClusterRestore, endOfRestore } from "../replica/state/restore-state.ts";
 import { usersSchema } from "../security/user-facts.ts";
 import type { ClusterMetadata } from "./system/cluster-metadata.ts";
@@ -24,7 +22,6 @@ export interface RestoresDependencies {
   readonly clock: Pick<Clock, "wallMs">;
   readonly host: Pick<ReplicaHost, "replicas">;
   readonly metadata: () => ClusterMetadata;
-  readonly machineOf: (group: GroupId) => KeyValueMachine | undefined;
   /** See `UsersDependencies`. */
   readonly faultOfPeers: () => string | undefined;
 }
@@ -41,12 +38,10 @@ export class Restores {
 
   /** Whether this node refuses requests because of a restore. */
   get isRestoring(): boolean {
-    const { host, metadata, machineOf } = this.#deps;
+    const { host, metadata } = this.#deps;
     const { restore } = metadata();
     if (restore === undefined) return false;
-    return (
-      restore.isRunning || host.replicas.some(({ group }) => machineOf(group)?.activeRestore !== undefined)
-    );
+    return restore.isRunning || host.replicas.some(({ machine }) => machine?.activeRestore !== undefined);
   }
 
   /**
@@ -54,11 +49,11 @@ export class Restores {
    * and about once a second.
    */
   openGroups(): void {
-    const { host, metadata, machineOf } = this.#deps;
+    const { host, metadata } = this.#deps;
     const { restore, settings } = metadata();
     if (restore === undefined) return;
     for (const replica of host.replicas) {
-      const machine = replica.isLeader ? machineOf(replica.group) : undefined;
+      const machine = replica.isLeader ? replica.machine : undefined;
       const end = machine?.activeRestore && endOfRestore(machine.activeRestore, restore);
       if (end === undefined) continue;
       const isOnlyGroup = widthOf(replica.shards) === settings.shards;

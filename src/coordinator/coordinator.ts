@@ -85,8 +85,7 @@ export class Coordinator {
   execute(request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const replica = this.#leader();
     if (replica === undefined) sink.reply(requestId, notLeader());
-    else if (this.#deps.machineOf(replica.group)!.activeRestore !== undefined)
-      sink.reply(requestId, RESTORING);
+    else if (replica.machine!.activeRestore !== undefined) sink.reply(requestId, RESTORING);
     else {
       try {
         this.#add(replica, request, sink, requestId);
@@ -102,8 +101,7 @@ export class Coordinator {
    */
   tick(): void {
     const replica = this.#leader();
-    if (replica !== undefined && this.#deps.machineOf(replica.group)!.commits.generation > 0)
-      this.#start(replica);
+    if (replica !== undefined && replica.machine!.commits.generation > 0) this.#start(replica);
     this.#generation?.tick();
     const nowMs = this.#deps.env.clock.nowMs();
     if (nowMs < this.#minuteEndMs) return;
@@ -148,12 +146,7 @@ export class Coordinator {
 
   #unlockedReads(replica: Replica): UnlockedReads {
     if (!this.#unlocked?.isBusy)
-      this.#unlocked = new UnlockedReads(
-        this.#deps,
-        replica,
-        this.#deps.machineOf(replica.group)!,
-        this.stats,
-      );
+      this.#unlocked = new UnlockedReads(this.#deps, replica, replica.machine!, this.stats);
     return this.#unlocked;
   }
 
@@ -181,13 +174,7 @@ export class Coordinator {
   }
 
   #start(replica: Replica): Generation {
-    this.#generation ??= new Generation(
-      this.#deps,
-      replica,
-      this.#deps.machineOf(replica.group)!,
-      this.stats,
-      this.#waits,
-    );
+    this.#generation ??= new Generation(this.#deps, replica, replica.machine!, this.stats, this.#waits);
     return this.#generation;
   }
 }

@@ -1,18 +1,16 @@
 import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { Features } from "../../protocol/features.ts";
-import type { GroupId, KeyspaceId, ShardId } from "../../protocol/ids.ts";
+import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
-import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
   readonly env: Pick<Env, "clock" | "log" | "random">;
   readonly host: Pick<ReplicaHost, "replicaOf" | "budget" | "readOnlyReason">;
-  readonly machineOf: (group: GroupId) => KeyValueMachine | undefined;
   /** The number of shards. */
   readonly shards: () => number;
   /** That of the cluster, which each recovery raises. */

@@ -215,7 +215,6 @@ export async function buildComponents(
   });
   const keyspaces: Keyspaces = new Keyspaces({
     host,
-    machineOf: (group) => replicas.machineOf(group),
     onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.metadata)),
   });
   const keyspaceMeter = new KeyspaceMeter({
@@ -266,7 +265,6 @@ export async function buildComponents(
     clock: services.clock,
     host,
     metadata: () => membership.metadata,
-    machineOf: (group) => replicas.machineOf(group),
     faultOfPeers: () => validatePeers(services, membership),
   });
   const readiness = new ReadinessCheck({
@@ -355,7 +353,7 @@ function keyStoreOf(
     watch: () => replicas.watchKeys(),
     progress: () =>
       host.replicas.flatMap((replica) => {
-        const machine = replicas.machineOf(replica.group);
+        const { machine } = replica;
         if (machine === undefined) return [];
         const { shards, revision } = machine.data;
         return { shards, revision, ageMs: leaderAgeMs(replica, env.clock.nowMs(), silentMs) };

@@ -117,7 +117,6 @@ export function buildRouter(
   const coordinator: Coordinator = new Coordinator({
     env: services.env,
     host,
-    machineOf: (group) => replicas.machineOf(group),
     shards,
     epoch: () => membership.metadata.epoch,
     groupOf: (shard) => raftMode.groupOf(shard),

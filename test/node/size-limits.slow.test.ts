@@ -388,7 +388,7 @@ test("the command asks if the keys exceed the share of their group, or if the si
     code: 1,
     output: expect.stringContaining("one Raft group"),
   });
-  const { data } = nodes[0]!.node.components!.replicas.machineOf(groupId(1))!;
+  const { data } = nodes[0]!.node.components!.host.group(groupId(1))!.machine!;
   data.counters.find = () => undefined;
   expect(await flotilla(...change("1gb"))).toMatchObject({
     code: 1,

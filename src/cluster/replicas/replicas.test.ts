@@ -104,6 +104,7 @@ test("an initial voter that has begun to erase a shard's leaderless records wait
   };
   const savedMetadata = { settings: { shards: 2 }, initialGroups: 1 };
   let polls = 0;
+  const added: unknown[] = [];
   const replicas = new Replicas({
     env: { clock: { nowMs: () => 0 }, random: seededRandom(1) },
     self: N1,
@@ -112,12 +113,12 @@ test("an initial voter that has begun to erase a shard's leaderless records wait
     logStore: { group: () => ({ floor: NO_FLOOR }) },
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { appliedMetadata: { shards: [set] }, savedMetadata },
-    host: { group: () => undefined, canTake: () => true },
+    host: { group: () => undefined, canTake: () => true, add: (replica: unknown) => added.push(replica) },
   } as unknown as ReplicasDependencies);
   replicas.follow();
   set.desiredVoters = [N1];
   replicas.follow();
-  expect([polls, replicas.machineOf(G1)]).toEqual([2, undefined]);
+  expect([polls, added]).toEqual([2, []]);
 });
 
 /**

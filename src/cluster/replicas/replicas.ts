@@ -1,12 +1,4 @@
-import {
-  type GroupId,
-  groupOfShard,
-  logIndex,
-  type ShardId,
-  SYSTEM_GROUP,
-  shardId,
-  term,
-} from "../../../protocol/ids.ts";
+import { groupOfShard, logIndex, type ShardId, SYSTEM_GROUP, shardId, term } from "../../../protocol/ids.ts";
 import { type ShardRange, shardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { initialConfiguration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { type LogFloor, NO_FLOOR } from "../../raft/types.ts";
@@ -101,11 +93,6 @@ export class Replicas {
   /** The data of the groups that this node leads. */
   get ledData(): readonly GroupData[] {
     return this.#deps.host.replicas.flatMap(({ isLeader, machine }) => (isLeader && machine?.data) || []);
-  }
-
-  /** The state machine of this node's replica of a group. */
-  machineOf(group: GroupId): KeyValueMachine | undefined {
-    return this.#deps.host.group(group)?.machine;
   }
 
   /**

@@ -146,7 +146,7 @@ export function remainderOf({ name, components }: SimulatedMachine): string | un
   if (awaited.length > 0)
     return `the coordinator ${name} waits for the shards ${awaited.map(({ shard }) => shard)}`;
   for (const replica of components.host.replicas) {
-    const machine = components.replicas.machineOf(replica.group);
+    const { machine } = replica;
     if (machine?.locks.isEmpty === false) return `${name} has locks in ${formatRange(replica.shards)}`;
     if (machine?.commits.records.length) return `${name} has commit records`;
   }

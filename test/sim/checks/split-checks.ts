@@ -247,6 +247,6 @@ function storesKeys(machine: SimulatedMachine, shards: ShardRange): boolean {
 }
 
 function progressOf(machine: SimulatedMachine, { group, appliedIndex, logTimeMs }: Replica): Progress {
-  const { revision, latestDeadlineMs } = machine.components!.replicas.machineOf(group)!.data;
+  const { revision, latestDeadlineMs } = machine.components!.host.group(group)!.machine!.data;
   return { index: appliedIndex, revision, logTimeMs, latestDeadlineMs };
 }

@@ -210,7 +210,7 @@ test("a blocked client is woken although the coordinator has restarted within it
   const [n1, n2, n3] = cluster.machines;
   for (const shard of [1, 2]) await cluster.lead(shard, n1);
   const { group } = cluster.replicaOn(n1, 0)!;
-  const { commits } = n1.components!.replicas.machineOf(group)!;
+  const { commits } = n1.components!.host.group(group)!.machine!;
   const { generation } = commits;
   const reply = cluster.send(n1, ["BLPOP", A, B, "0"]);
   await cluster.until(() => cluster.hasLocks(n1, 2));

@@ -16,8 +16,8 @@ const SKEW_MS = 400;
 
 /** A request for the lock on `A`, from the current coordinator. */
 function lockOfA({ machines: [n1] }: SeveralGroups, number: number): ClientRequest {
-  const { host, replicas } = n1.components!;
-  const { generation } = replicas.machineOf(host.replicaOf(shardId(0))!.group)!.commits;
+  const { host } = n1.components!;
+  const { generation } = host.replicaOf(shardId(0))!.machine!.commits;
   const need = { kind: "key", shard: shardId(1), keyspace: undefined, key: utf8(A), tokens: [] } as const;
   return { kind: "lockKeys", shard: shardId(1), id: { generation, number }, needs: [need] };
 }

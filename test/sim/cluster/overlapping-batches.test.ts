@@ -71,8 +71,8 @@ test("reads and writes of a key get their turn although every batch locks it", a
 test("a lock request that overtakes the finish of a committed batch locks nothing", async () => {
   const cluster = await SeveralGroups.start(SEED);
   const [n1, n2] = cluster.machines;
-  const { host, replicas } = n1.components!;
-  const { generation } = replicas.machineOf(host.replicaOf(shardId(0))!.group)!.commits;
+  const { host } = n1.components!;
+  const { generation } = host.replicaOf(shardId(0))!.machine!.commits;
   const { release } = await cluster.holdCommit(n1, ["MSET", A, "a", B, "b"]);
   const need = { kind: "key", shard: shardId(1), keyspace: undefined, key: utf8(A), tokens: [] } as const;
   await cluster.execute(n2, {

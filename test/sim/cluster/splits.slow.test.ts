@@ -183,7 +183,7 @@ test("the child deletes the keys that got their deadline in the parent", async (
   await until(() => leader.oldestCall === undefined);
   await propose();
   await until(() => childOn(leader)?.splits.isRecorded);
-  const { data } = leader.components!.replicas.machineOf(CHILD)!;
+  const { data } = leader.components!.host.group(CHILD)!.machine!;
   const { revision } = data;
   await wait(2000);
   expect(data.revision).toBe(revision + 1);
