@@ -19,7 +19,7 @@ const SUCCESSOR: Item<NodeId | ""> = {
   encode: TEXT.encode,
   decode(reader) {
     const id = reader.text();
-    return id === "" || isNodeId(id) ? id : reader.refuse("a successor that is no node id");
+    return id === "" || isNodeId(id) ? id : reader.refuse("a successor with an invalid node id");
   },
 };
 

@@ -224,7 +224,7 @@ export function encodeExpiry(
   if (!Number.isSafeInteger(expiryMs) || expiryMs < 0 || (!isTime && expiryMs !== 0)) {
     throw new ProtocolError(
       "BAD_REQUEST",
-      `the deadline ${expiry} ${expiryMs} is no whole number of milliseconds`,
+      `invalid deadline ${expiry} ${expiryMs}: use a whole number of milliseconds`,
     );
   }
   writer.uint(EXPIRIES.indexOf(expiry));

@@ -38,7 +38,7 @@ function readNodes(reader: CborReader): readonly NodeId[] {
   const nodes = new Set<NodeId>();
   for (let i = 0; i < count; i++) {
     const name = reader.text();
-    if (!isNodeId(name)) reader.refuse("a member that is no node id");
+    if (!isNodeId(name)) reader.refuse("a member with an invalid node id");
     if (nodes.has(name)) reader.refuse(`${name} twice`);
     nodes.add(name);
   }

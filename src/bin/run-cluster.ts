@@ -226,7 +226,7 @@ function warnOfMinority(): void {
   const count = nodes.filter((other) => !other.removed).length;
   if (left.length === 0 || left.length > count / 2) return;
   complain(
-    `only ${left.join(" and ")} of ${count} nodes left, which is no majority: the cluster serves only stale reads ` +
+    `only ${left.join(" and ")} of ${count} nodes left, which is not a majority: the cluster serves only stale reads ` +
       "until another node is up",
   );
 }

@@ -41,7 +41,7 @@ test.each<[unknown[], string]>([
   [["localhost"], 'addresses must be host:port or a URL, found string "localhost"'],
   [[7001], "found number 7001"],
   [[{ addresses: [] }], "found an empty list"],
-  [[{ host: "a", port: 1 }], 'found undefined and the unknown option "host"'],
+  [[{ host: "a", port: 1 }], 'unknown option "host"; give the nodes as addresses: ["host:port"]'],
   [["app:secret@a:1"], "found a string of another form"],
   [["http://app:secret@a:1"], "must be flotilla, redis or rediss, found http"],
   [["redis://app:secret@a:70000"], "found an invalid host or port"],

@@ -127,9 +127,7 @@ function rejectUnknownOptions(options: unknown): void {
   const unknown = Object.keys(options ?? {}).find((name) => !Object.hasOwn(PARSERS, name));
   if (unknown === undefined) return;
   throw new ArgumentError(
-    "addresses",
-    ADDRESS_FORMS,
-    `undefined and the unknown option ${JSON.stringify(unknown)}`,
+    `unknown option ${JSON.stringify(unknown)}; give the nodes as addresses: ["host:port"]`,
   );
 }
 

@@ -54,7 +54,7 @@ test("a server that accepts the connection but never answers counts as unreachab
 test("an invalid address is reported", async () => {
   const world = new FakeWorld();
   const asked = Client.open({ addresses: ["nonsense"], requestTimeoutMs: 200 }, world);
-  await expect(world.until(asked)).rejects.toThrow('"nonsense" is no address: use host:port');
+  await expect(world.until(asked)).rejects.toThrow('invalid address "nonsense": use host:port');
 });
 
 test("the next request connects again after an idle connection was lost", async () => {

@@ -256,7 +256,7 @@ export class NodeConnection implements ConnectionHandler {
     if (this.#env.clock.nowMs() - this.#failedMs < RECONNECT_AFTER_MS) return;
     const at = parseAddress(this.address);
     if (at === undefined) {
-      this.#failure = new Error(`"${this.address}" is no address: use host:port`);
+      this.#failure = new Error(`invalid address "${this.address}": use host:port`);
       return;
     }
     this.#state = "connecting";

@@ -64,6 +64,6 @@ export class KeyspaceRunner implements KeyRunner {
 
 /** The error for a write to a keyspace of the mode `raft` that names a number of replicas, or a context. */
 export function refuseLevel(keyspace: string): Promise<never> {
-  const message = `cannot write to keyspace ${keyspace} with a consistency or a context: it is no leaderless keyspace, and a majority acknowledges each write`;
+  const message = `cannot write to keyspace ${keyspace} with a consistency or a context: the keyspace is not leaderless, and a majority acknowledges each write`;
   return Promise.reject(new FlotillaError("BAD_REQUEST", message, "notDone"));
 }

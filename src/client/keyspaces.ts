@@ -50,7 +50,7 @@ export async function createKeyspace(
   if (!isKeyspaceName(name)) {
     throw new FlotillaError(
       "BAD_REQUEST",
-      `${JSON.stringify(name)} is no valid keyspace name: use 1 to 64 of A-Z a-z 0-9 . _ -, and begin with a letter or a digit`,
+      `invalid keyspace name ${JSON.stringify(name)}: use 1 to 64 characters from A-Z a-z 0-9 . _ -, and begin with a letter or a digit`,
       "notDone",
     );
   }

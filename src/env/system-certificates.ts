@@ -190,6 +190,6 @@ function parsed<Value>(path: string, parse: () => Value): Value {
     return parse();
   } catch (error) {
     // The message must not quote the file: it may be a key.
-    throw new FileError("EINVAL", `${path} is no PEM file of the expected kind`, { cause: error });
+    throw new FileError("EINVAL", `${path} is not a PEM file of the expected kind`, { cause: error });
   }
 }

@@ -14,8 +14,10 @@ export type OptionParsers<Options> = { readonly [Name in keyof Options]-?: Parse
 export type Synonyms = Readonly<Record<string, readonly string[]>>;
 
 export class ArgumentError extends TypeError {
-  constructor(name: string, expected: string, found: string) {
-    super(`${name} must be ${expected}, found ${found}`);
+  constructor(message: string);
+  constructor(name: string, expected: string, found: string);
+  constructor(name: string, expected?: string, found?: string) {
+    super(expected === undefined ? name : `${name} must be ${expected}, found ${found}`);
   }
 }
 

@@ -89,7 +89,7 @@ async function write(
 function takeOver(fs: FileSystem, temporary: string): { release(): void } {
   const foreign = fs.list(temporary).find((name) => !isOfStore(name));
   if (foreign !== undefined) {
-    throw new FileError("EEXIST", `${temporary} exists, and ${foreign} in it is no part of a checkpoint`);
+    throw new FileError("EEXIST", `${temporary} exists, and ${foreign} in it is not part of a checkpoint`);
   }
   fs.makeDirectory(temporary);
   const lock = fs.lock(`${temporary}/${LOCK}`);

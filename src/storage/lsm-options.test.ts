@@ -27,13 +27,13 @@ test("an undefined option keeps its default", () => {
 
 test("an option with an invalid or contradictory value is refused by name", () => {
   expect(() => lsmOptions({ blockCacheBytes: Number.NaN })).toThrow(
-    "blockCacheBytes must be a number from 0 on, found number NaN",
+    "blockCacheBytes must be a non-negative number, found number NaN",
   );
   expect(() => lsmOptions({ blockCacheBytes: -1 })).toThrow(
-    "blockCacheBytes must be a number from 0 on, found number -1",
+    "blockCacheBytes must be a non-negative number, found number -1",
   );
   expect(() => lsmOptions({ retryMs: "1" as never })).toThrow(
-    "retryMs must be a number from 0 on, found string 1",
+    "retryMs must be a non-negative number, found string 1",
   );
   expect(() => lsmOptions({ memtableBytes: 2 ** 31 })).toThrow("has room for what is written at once");
   expect(() => lsmOptions({ valueBytesMax: 2 ** 30 })).toThrow("a batch has room for a value");

@@ -119,7 +119,7 @@ export function lsmOptions(options: Partial<LsmOptions>): LsmOptions {
     if (typeof LSM_DEFAULTS[name as keyof LsmOptions] !== "number") continue;
     if (typeof value !== "number" || !Number.isFinite(value) || value < 0)
       throw invalid(
-        `the store's option ${name} must be a number from 0 on, found ${typeof value} ${String(value)}`,
+        `the store's option ${name} must be a non-negative number, found ${typeof value} ${String(value)}`,
       );
   }
   check(all.memtableBytes > 0 && all.blockBytes > 0 && all.tableBytes > 0, "sizes are above zero");

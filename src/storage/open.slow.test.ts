@@ -187,7 +187,7 @@ test("an invalid call is refused at once, and changes nothing", async () => {
   expect(() => store.scanSync({ lt: k, lte: k })).toThrow("at most one of lt and lte");
   expect(() => store.iterate({ prefix: k, lt: k })).toThrow("a prefix has no other bounds");
   expect(() => store.scan({ limit: -1 })).toThrow(
-    "a scan's limit must be a whole number from 0 on, found -1",
+    "a scan's limit must be a non-negative whole number, found -1",
   );
   expect(() => store.scan({ limit: 1.5 })).toThrow("found 1.5");
   expect(() => store.scan({ limit: "3" as never })).toThrow("found 3");

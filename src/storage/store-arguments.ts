@@ -27,7 +27,7 @@ const bound: Parser = (value, name) => {
 
 const limit: Parser = (value) => {
   if (value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && (value as number) >= 0)) return value;
-  throw invalid(`a scan's limit must be a whole number from 0 on, found ${String(value)}`);
+  throw invalid(`a scan's limit must be a non-negative whole number, found ${String(value)}`);
 };
 
 /** A time that is not a number compares false with everything, so nothing would expire. */

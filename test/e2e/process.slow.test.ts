@@ -281,7 +281,7 @@ describe("bun run cluster", () => {
     using _ = hold(port);
     const cluster = startAt(port);
     await cluster.says(/^n1 could not start; fix the problem, then run: bun run node --id n1 /m);
-    await cluster.says(/^only n2 of 2 nodes left, which is no majority/m);
+    await cluster.says(/^only n2 of 2 nodes left, which is not a majority/m);
     await cluster.says(/^still waiting for leaders of all shards: n2$/m);
   }, 40_000);
 
@@ -305,7 +305,7 @@ describe("bun run cluster", () => {
     await cluster.says(/serve on/);
     const [first, ...others] = childrenOf(cluster.process.pid);
     for (const pid of others) process.kill(pid, "SIGKILL");
-    await cluster.says(/^only n1 of 3 nodes left, which is no majority/m);
+    await cluster.says(/^only n1 of 3 nodes left, which is not a majority/m);
     process.kill(first!, "SIGKILL");
     expect(await cluster.exitCode()).toBe(1);
     expect(cluster.err).toContain("all nodes have ended");

@@ -242,7 +242,7 @@ export function readIdentity(
       );
     if (others.length > 0) {
       throw new StartError(
-        `${directory} is no data directory of Flotilla: it contains ${others[0]}, but no ${FILE}; name another directory with --data`,
+        `${directory} is not a Flotilla data directory: it contains ${others[0]}, but no ${FILE}; name another directory with --data`,
       );
     }
     return { identity: newIdentity(env, config), isNew: true, newSeeds: [] };

@@ -213,7 +213,10 @@ export class Recovery {
     const parent = metadata.shards[shard];
     if (lost.size === 0) return errorResponse("BAD_REQUEST", `a majority of shard ${shard} is not lost`);
     if (parent === undefined)
-      return errorResponse("BAD_REQUEST", `${this.#deps.self} knows no shard ${shard}`);
+      return errorResponse(
+        "BAD_REQUEST",
+        `cannot recover shard ${shard}: node ${this.#deps.self} has no record of it`,
+      );
     return this.#propose(shard, {
       kind: "reportMembers",
       reports: [{ ...parent.current, shard, width: parent.shards.end - shard }],

@@ -30,7 +30,7 @@ export const stampAt = (ms: number): Stamp => (Math.floor(ms) * MOMENTS_PER_MS) 
 export const msOf = (stamp: Stamp): number => Math.floor(stamp / MOMENTS_PER_MS);
 
 export function actor(value: number): Actor {
-  assert(Number.isInteger(value) && value > 0 && value <= ACTOR_MAX, `${value} is no actor`);
+  assert(Number.isInteger(value) && value > 0 && value <= ACTOR_MAX, `invalid actor ${value}`);
   return value as Actor;
 }
 

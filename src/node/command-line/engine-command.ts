@@ -125,7 +125,7 @@ export function engineCommand(
     .command("verify <directory>")
     .description("check every file of a store, and that they fit together; changes nothing")
     .option("--json", "print one JSON object")
-    .option("--progress", "show the progress even if standard error is no terminal")
+    .option("--progress", "show the progress even if standard error is not a terminal")
     .action(verify);
   command
     .command("repair <directory>")
@@ -134,7 +134,7 @@ export function engineCommand(
     .option("--dry-run", "print only the plan, even with --yes")
     .option("--after-damage", "also recover the batches of the log after damaged bytes")
     .option("--json", "print one JSON object")
-    .option("--progress", "show the progress even if standard error is no terminal")
+    .option("--progress", "show the progress even if standard error is not a terminal")
     .action(repair);
   command
     .command("dump <file>")

@@ -42,7 +42,7 @@ export async function logIn(
   const reply = await link.call("AUTH", ...(user === undefined ? [] : [user]), password ?? "");
   if (!(reply instanceof ErrorReply)) return;
   // The reply is not shown, because some errors quote the arguments.
-  let cause = "the server refused AUTH; it may not require a password";
+  let cause = "the server refused AUTH; it may not require a password, so check the URL and REDISCLI_AUTH";
   if (reply.text.startsWith("WRONGPASS"))
     cause =
       user === undefined
