@@ -1,6 +1,6 @@
 /**
- * Commands and categories of Redis 7 that Flotilla lacks, or lacked once. Rules may name them, since people
- * bring their rules from Redis. They have no effect until there is such a command.
+ * Commands and categories of Redis 7 that a rule may name even if this node has no such command, because
+ * people bring their rules from Redis. Such a rule has no effect.
  */
 const NAMES: ReadonlySet<string> = new Set(
   `
