@@ -3,7 +3,7 @@ import { NO_SESSION, type QuorumSettings } from "../../protocol/messages.ts";
 import { type Change, changeOf } from "../../src/leaderless/changes.ts";
 import type { LeaderlessRecord } from "../../src/leaderless/core/record.ts";
 import { encodeRecord } from "../../src/leaderless/core/record-format.ts";
-import { actor, stampAt } from "../../src/leaderless/core/version.ts";
+import { actor, timestampAt } from "../../src/leaderless/core/version.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 
 const WRITERS = 3;
@@ -16,9 +16,9 @@ export function versionBytes(): Record<QuorumSettings["conflicts"], number> {
 function bytesOf(conflicts: QuorumSettings["conflicts"]): number {
   let record: LeaderlessRecord | undefined;
   const value = utf8("value");
-  const target = { stamp: NO_SESSION, key: utf8("key") } as const;
+  const target = { timestamp: NO_SESSION, key: utf8("key") } as const;
   for (let writer = 1; writer <= WRITERS; writer++) {
-    const at = { actor: actor(writer), stamp: stampAt(writer), nowMs: writer };
+    const at = { actor: actor(writer), timestamp: timestampAt(writer), nowMs: writer };
     const write =
       conflicts === "counter"
         ? ({ kind: "increment", ...target, delta: 1n } as const)

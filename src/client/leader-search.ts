@@ -46,7 +46,7 @@ export class LeaderSearch {
    * Whether the request should not retry until a leader is known, because `PROBES_MAX` others were already
    * retrying.
    */
-  isParked(pending: PendingRequest): boolean {
+  isHeld(pending: PendingRequest): boolean {
     return this.#pendingRequests.has(pending) && !this.#probes.has(pending);
   }
 

@@ -88,7 +88,7 @@ const BACKOFF_MAX_MS = 250;
  * When many requests lack a leader, most stop retrying until `LeaderSearch` finds one. After this time they
  * retry anyway, because a node may be able to forward them.
  */
-const PARKED_MS = 2000;
+const HELD_MS = 2000;
 /**
  * After this many redirects in a row the client waits before it follows the next one, since the hints may be
  * outdated too.
@@ -105,7 +105,7 @@ const REDIRECTS_BEFORE_FORWARDING = 8;
  * resend them until it knows another leader. Otherwise followers would redirect the requests back, and each
  * stall would double the leader's work.
  */
-const BACKLOG_CALLS = 512;
+const BACKLOG_REQUESTS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
 /** The interval at which the client tries to reconnect to nodes that are down, while other nodes serve it. */
@@ -356,7 +356,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.
     if (pending.slot >= 0) this.#topology.forgetLeader(this.#shardOf(pending), address);
     this.#refreshSoon();
-    const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_CALLS;
+    const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_REQUESTS;
     if (isSent && hasBacklog && !isForAnyReplica(pending) && this.#lacksLeader(pending)) return;
     if (mayHaveHappened) this.#doubt(pending);
     pending.problemCode = "TIMEOUT";
@@ -673,9 +673,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    */
   #retryLater(pending: PendingRequest, retry = this.#dispatchAgain): void {
     if (retry === this.#dispatchAgain && this.#lacksLeader(pending)) this.#search.add(pending);
-    const isParked = this.#search.isParked(pending) && !isForAnyReplica(pending);
-    const ceilingMs = isParked
-      ? Math.min(PARKED_MS, this.#options.requestTimeoutMs / 4)
+    const isHeld = this.#search.isHeld(pending) && !isForAnyReplica(pending);
+    const ceilingMs = isHeld
+      ? Math.min(HELD_MS, this.#options.requestTimeoutMs / 4)
       : Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(pending.attempts, 10));
     const delayMs = ceilingMs * (0.5 + 0.5 * this.#env.random.float());
     pending.backoff = this.#env.clock.timer(delayMs, () => {

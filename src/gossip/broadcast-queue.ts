@@ -7,10 +7,10 @@
 export class BroadcastQueue<K> {
   /** `#waiting[n]` holds the keys that were sent `n` times, in order of arrival. */
   readonly #waiting: Map<K, true>[] = [];
-  readonly #timesLeft = new Map<K, number>();
+  readonly #timesSent = new Map<K, number>();
 
   get size(): number {
-    return this.#timesLeft.size;
+    return this.#timesSent.size;
   }
 
   /** Queues `key` as not sent yet. If it is queued already, its count of sends restarts at 0. */
@@ -20,9 +20,9 @@ export class BroadcastQueue<K> {
   }
 
   remove(key: K): void {
-    const times = this.#timesLeft.get(key);
+    const times = this.#timesSent.get(key);
     if (times === undefined) return;
-    this.#timesLeft.delete(key);
+    this.#timesSent.delete(key);
     this.#waiting[times]!.delete(key);
   }
 
@@ -41,7 +41,7 @@ export class BroadcastQueue<K> {
       }
     }
     for (const key of taken) {
-      const times = this.#timesLeft.get(key)! + 1;
+      const times = this.#timesSent.get(key)! + 1;
       this.remove(key);
       if (times < limit) this.#put(key, times);
     }
@@ -50,6 +50,6 @@ export class BroadcastQueue<K> {
   #put(key: K, times: number): void {
     while (this.#waiting.length <= times) this.#waiting.push(new Map());
     this.#waiting[times]!.set(key, true);
-    this.#timesLeft.set(key, times);
+    this.#timesSent.set(key, times);
   }
 }

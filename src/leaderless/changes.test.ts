@@ -7,7 +7,7 @@ import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { encodeVector } from "./core/record-format.ts";
-import { actor, stampAt } from "./core/version.ts";
+import { actor, timestampAt } from "./core/version.ts";
 import { recordKey } from "./keys.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
@@ -46,7 +46,7 @@ describe("siblings", () => {
   test("a context with more versions than a record can hold is refused", async () => {
     const cluster = clusterOf("siblings");
     const context = encodeVector(
-      Array.from({ length: 2 ** 16 }, (_, at) => ({ actor: actor(at + 1), stamp: stampAt(1) })),
+      Array.from({ length: 2 ** 16 }, (_, at) => ({ actor: actor(at + 1), timestamp: timestampAt(1) })),
     );
     expect(await cluster.answer(n1, put("a", { level: undefined, context }))).toMatchObject({
       error: "BAD_REQUEST",

@@ -16,7 +16,7 @@ import {
 } from "./core/record.ts";
 import { decodeVector, EXPIRY_MAX } from "./core/record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./core/siblings.ts";
-import { type Actor, join, nextActor, type Stamp, type VersionVector } from "./core/version.ts";
+import { type Actor, join, nextActor, type Timestamp, type VersionVector } from "./core/version.ts";
 import { liveValueOf, SIBLINGS_BYTES_MAX } from "./read-results.ts";
 
 /** A write of one key; a batch is one put for each of its keys. */
@@ -34,7 +34,7 @@ export interface Change {
 /** The moment and the place of a write. */
 export interface ChangeAt {
   readonly actor: Actor;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly nowMs: number;
 }
 
@@ -74,12 +74,12 @@ export function changeOf(
 function changeRegister(
   write: KeyWrite,
   before: RegisterRecord | undefined,
-  { actor, stamp, nowMs }: ChangeAt,
+  { actor, timestamp, nowMs }: ChangeAt,
 ): Change | ClientResponse {
   const register = (value: Uint8Array | undefined, expiresAt = 0): RegisterRecord => ({
     kind: "register",
     actor,
-    stamp,
+    timestamp,
     value,
     expiresAt,
   });
@@ -115,7 +115,7 @@ function changeRegister(
       if (!applies) return change(before, oldValue ?? NOTHING_DONE);
       // A concurrent deadline could replace a past one, but cannot undo a deletion.
       if (hasExpired(expiresAt, nowMs)) return change(register(undefined), oldValue ?? DONE);
-      return change({ ...before, deadline: { actor, stamp, expiresAt } }, oldValue ?? DONE);
+      return change({ ...before, deadline: { actor, timestamp, expiresAt } }, oldValue ?? DONE);
     }
     case "increment":
       return needsOneOrder("an increment", " or the conflicts counter");
@@ -127,13 +127,13 @@ function changeRegister(
 function changeSiblings(
   write: KeyWrite,
   before: SiblingsRecord,
-  { actor, stamp, nowMs }: ChangeAt,
+  { actor, timestamp, nowMs }: ChangeAt,
 ): Change | ClientResponse {
   const seen = contextOf(write, before);
   if ("kind" in seen) return seen;
   const live = before.values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
   const put = (value: Uint8Array, expiresAt: number): Change | ClientResponse => {
-    const written: Sibling = { actor, stamp, value, expiresAt };
+    const written: Sibling = { actor, timestamp, value, expiresAt };
     const values = live.filter((sibling) => !isRedundant(sibling, written));
     const record = putSibling({ ...before, values }, seen, written);
     if (record.values.length > SIBLINGS_MAX) {
@@ -160,7 +160,7 @@ function changeSiblings(
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
       return put(write.value, recordDeadline(write.expiry, write.expiryMs, nowMs));
     case "delete": {
-      const record = deleteSiblings({ ...before, values: live }, seen, actor, stamp);
+      const record = deleteSiblings({ ...before, values: live }, seen, actor, timestamp);
       return change(record, record.values.length < live.length ? DONE : NOTHING_DONE);
     }
     case "expire":
@@ -205,11 +205,11 @@ function contextOf({ kind, quorum }: KeyWrite, before: SiblingsRecord): VersionV
 function changeCounter(
   write: KeyWrite,
   before: CounterRecord,
-  { actor, stamp, nowMs }: ChangeAt,
+  { actor, timestamp, nowMs }: ChangeAt,
 ): Change | ClientResponse {
   if (write.kind === "delete") {
     const existed = liveValueOf(before, nowMs) !== undefined;
-    return change(deleteCounter(before, stamp), existed ? DONE : NOTHING_DONE);
+    return change(deleteCounter(before, timestamp), existed ? DONE : NOTHING_DONE);
   }
   if (write.kind !== "increment") {
     return errorResponse(
@@ -223,7 +223,7 @@ function changeCounter(
   // This node's sum can overflow while those of other nodes cancel it out. The node then continues in another
   // sum.
   for (let sum = 0; sum < SUMS_MAX; sum++) {
-    const record = increment(before, write.delta, nextActor(actor, sum * SUM_ACTOR_STEP), stamp);
+    const record = increment(before, write.delta, nextActor(actor, sum * SUM_ACTOR_STEP), timestamp);
     if (record.parts.every(({ total }) => isInt64(total))) return change(record, { kind: "integer", value });
   }
   return errorResponse(

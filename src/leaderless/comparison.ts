@@ -5,8 +5,8 @@
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import { childrenOf } from "./core/hash-tree.ts";
-import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
-import type { Stamp } from "./core/version.ts";
+import { hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
+import type { Timestamp } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { NoAnswer, type Questions } from "./questions.ts";
 import type { KeyHash, Place } from "./replica-messages.ts";
@@ -26,7 +26,7 @@ const BYTES_AT_A_TIME = 8 * 1024 * 1024;
 export interface RepairRun {
   readonly shard: ShardId;
   readonly version: LogIndex;
-  readonly began: Stamp;
+  readonly began: Timestamp;
 }
 
 export class Comparison {
@@ -133,7 +133,7 @@ export class Comparison {
       "record",
     );
     if (record === "same") return false;
-    if (record !== undefined) observe(latestStampOf(record));
+    if (record !== undefined) observe(latestTimestampOf(record));
     const before = store.newest(place);
     const merged =
       record === undefined ? before : before === undefined ? record : mergeEncoded(before, record);

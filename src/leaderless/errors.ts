@@ -9,7 +9,7 @@ export const REPLICAS_UNKNOWN = errorResponse(
   "this node does not know the replicas of the key yet; try again",
 );
 export const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
-export const STAMP_ERRORS = {
+export const TIMESTAMP_ERRORS = {
   noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),
   tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
 } as const;

@@ -13,10 +13,10 @@ import type {
   QuorumSettings,
 } from "../../protocol/messages.ts";
 import { type Change, type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
-import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
+import { decodeRecord, encodeRecord, latestTimestampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import { type Actor, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
-import { failureOf, partlyWritten, REPLICAS_UNKNOWN, STAMP_ERRORS, unreachable } from "./errors.ts";
+import { type Actor, NO_TIMESTAMP, nextActor, type Timestamp } from "./core/version.ts";
+import { failureOf, partlyWritten, REPLICAS_UNKNOWN, TIMESTAMP_ERRORS, unreachable } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
 import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
@@ -146,15 +146,15 @@ export class KeyWriter {
     conflicts: QuorumSettings["conflicts"],
     before: Uint8Array | undefined,
   ): Change | ClientResponse {
-    const { clock, failureResponse, nextStamp, store } = this.#context;
+    const { clock, failureResponse, nextTimestamp, store } = this.#context;
     try {
-      const latest = before === undefined ? NO_STAMP : latestStampOf(before);
-      const stamp = nextStamp(latest, limitOf(request) as Stamp | undefined);
-      if (typeof stamp === "string") return STAMP_ERRORS[stamp];
+      const latest = before === undefined ? NO_TIMESTAMP : latestTimestampOf(before);
+      const timestamp = nextTimestamp(latest, limitOf(request) as Timestamp | undefined);
+      if (typeof timestamp === "string") return TIMESTAMP_ERRORS[timestamp];
       // An actor's sum in a counter includes all its increments, so a node that has deleted its data
       // continues as another actor.
       const actor = nextActor(this.#actor, store.deletionsOf(shard));
-      const at: ChangeAt = { actor, stamp, nowMs: clock.wallMs() };
+      const at: ChangeAt = { actor, timestamp, nowMs: clock.wallMs() };
       const isBlind = conflicts === "lww" && request.kind === "put";
       const known = before === undefined || isBlind ? undefined : decodeRecord(before);
       return changeOf(request, conflicts, known, at);

@@ -3,11 +3,11 @@
  *
  * | key | value |
  * |---|---|
- * | 00 | the stamp up to which this node's clock has reserved stamps |
+ * | 00 | the timestamp up to which this node's clock has reserved timestamps |
  * | 01 shard(2) keyspace(4) key | the key's record |
- * | 02 shard(2) stamp(7) keyspace(4) key | nothing: when the record was written, it was to be dead from then on (`deadFrom`) |
+ * | 02 shard(2) timestamp(7) keyspace(4) key | nothing: when the record was written, it was to be dead from then on (`deadFrom`) |
  * | 03 length(1) node shard(2) keyspace(4) key | when the hint was made, in milliseconds since the epoch (8): the node may lack the key's record |
- * | 04 shard(2) | the stamp up to which all replicas were repaired (8), and up to which dead records were forgotten (8) |
+ * | 04 shard(2) | the timestamp up to which all replicas were repaired (8), and up to which dead records were forgotten (8) |
  * | 05 | what this node knows of the cluster's keyspaces |
  * | 06 shard(2) | how often this node has deleted the shard's data (4) |
  * | 07 shard(2) | the log index of the last configuration that this replica served under (8) |
@@ -22,7 +22,7 @@ import {
 } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 import type { Place } from "./replica-messages.ts";
 
 const U32_RANGE = 0x1_0000_0000;
@@ -71,24 +71,24 @@ export function recordsOfShard(shard: ShardId): { readonly gte: Uint8Array; read
   return { gte: ofShard(RECORD, shard), lt: ofShard(RECORD, shard + 1) };
 }
 
-export function deadKey({ shard, keyspace, key }: Place, since: Stamp): Uint8Array {
+export function deadKey({ shard, keyspace, key }: Place, since: Timestamp): Uint8Array {
   const bytes = new Uint8Array(1 + 2 + 7 + 4 + key.length);
   bytes[0] = DEAD;
   writeShard(bytes, 1, shard);
-  writeStamp(bytes, 3, since);
+  writeTimestamp(bytes, 3, since);
   writeU32(bytes, 10, keyspace);
   bytes.set(key, 14);
   return bytes;
 }
 
-/** The dead records of a shard since before `stamp`. */
+/** The dead records of a shard since before `timestamp`. */
 export function deadBefore(
   shard: ShardId,
-  stamp: Stamp,
+  timestamp: Timestamp,
 ): { readonly gte: Uint8Array; readonly lt: Uint8Array } {
   const lt = new Uint8Array(10);
   lt.set(ofShard(DEAD, shard));
-  writeStamp(lt, 3, stamp);
+  writeTimestamp(lt, 3, timestamp);
   return { gte: ofShard(DEAD, shard), lt };
 }
 
@@ -99,9 +99,9 @@ export function endOfDead(shard: ShardId): Uint8Array {
   return ofShard(DEAD, shard + 1);
 }
 
-export function stampOfDead(engineKey: Uint8Array): Stamp {
+export function timestampOfDead(engineKey: Uint8Array): Timestamp {
   return (((engineKey[3]! << 16) | (engineKey[4]! << 8) | engineKey[5]!) * U32_RANGE +
-    readU32(engineKey, 6)) as Stamp;
+    readU32(engineKey, 6)) as Timestamp;
 }
 
 export function placeOfDead(engineKey: Uint8Array): Place {
@@ -181,10 +181,10 @@ function readU32(bytes: Uint8Array, at: number): number {
   return bytes[at]! * 0x100_0000 + ((bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!);
 }
 
-function writeStamp(bytes: Uint8Array, at: number, stamp: Stamp): void {
-  const high = Math.floor(stamp / U32_RANGE);
+function writeTimestamp(bytes: Uint8Array, at: number, timestamp: Timestamp): void {
+  const high = Math.floor(timestamp / U32_RANGE);
   bytes[at] = high >>> 16;
   bytes[at + 1] = high >>> 8;
   bytes[at + 2] = high;
-  writeU32(bytes, at + 3, stamp % U32_RANGE);
+  writeU32(bytes, at + 3, timestamp % U32_RANGE);
 }

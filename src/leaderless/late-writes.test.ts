@@ -10,7 +10,7 @@ import { KEYSPACE, LeaderlessCluster, LWW } from "../../test/support/leaderless/
 import { testSeed } from "../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
-import { stampAt } from "./core/version.ts";
+import { timestampAt } from "./core/version.ts";
 
 const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [never, never, never];
 const TARGET = { stamp: NO_SESSION, keyspace: KEYSPACE } as const;
@@ -65,7 +65,7 @@ test("a write that arrives after its limit is refused, and tells the time", asyn
 
 test("a write that its coordinator brings to the others late loses against what its client wrote since", async () => {
   const cluster = await started();
-  // The coordinator's clock is ahead, so that its stamp is the highest.
+  // The coordinator's clock is ahead, so that its timestamp is the highest.
   cluster.members.get(n1)!.skewMs = 900;
   const first = attempt(cluster, put("k", "old"));
   const unheard = cluster.execute(n1, first);
@@ -108,9 +108,9 @@ test("a late deletion of a counter does not remove later increments", async () =
 test("a batch of which only a part came too late may have taken effect", async () => {
   const cluster = await started();
   const entries = Array.from({ length: 1_000 }, (_, at) => ({ key: utf8(`k${at}`), value: utf8("v") }));
-  const clock = stampAt(cluster.clock.wallMs() + 1_000);
+  const clock = timestampAt(cluster.clock.wallMs() + 1_000);
   const batch = attempt(cluster, { ...TARGET, kind: "batch", entries } as const, clock);
-  // Each key takes a stamp, and there is room for about half of them.
+  // Each key takes a timestamp, and there is room for about half of them.
   setLimit(batch, clock + 500);
   expect(await cluster.answer(n1, batch)).toMatchObject({ error: "TIMEOUT" });
   expect([await read(cluster, "k0"), await read(cluster, "k999")]).toEqual(["v", undefined]);

@@ -3,7 +3,7 @@ import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ErrorResponse, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 
@@ -20,17 +20,17 @@ export interface LeaderlessContext {
   /** Whether messages to the node have a chance now. */
   readonly isReachable: (node: NodeId) => boolean;
   /**
-   * The stamp of a new change of a key, above that of its latest one. `noTime`: the time is not known yet;
-   * `tooLate`: it would be above `limit`, so its client may have given it up and gone on.
+   * The timestamp of a new change of a key, above that of its latest one. `noTime`: the time is not known
+   * yet; `tooLate`: it would be above `limit`, so its client may have given it up and gone on.
    */
-  readonly nextStamp: (latest: Stamp, limit?: Stamp) => Stamp | "noTime" | "tooLate";
-  /** Whether a change with this stamp may leave the node before it is durable here. */
-  readonly isReserved: (stamp: Stamp) => boolean;
+  readonly nextTimestamp: (latest: Timestamp, limit?: Timestamp) => Timestamp | "noTime" | "tooLate";
+  /** Whether a change with this timestamp may leave the node before it is durable here. */
+  readonly isReserved: (timestamp: Timestamp) => boolean;
   /**
-   * Lets later stamps of this node be higher than one from another node. False: that is far in the future, so
-   * a clock is wrong.
+   * Lets later timestamps of this node be higher than one from another node. False: that is far in the
+   * future, so a clock is wrong.
    */
-  readonly observe: (stamp: Stamp) => boolean;
+  readonly observe: (timestamp: Timestamp) => boolean;
   /** Sends a message with others of this turn. It may get lost. */
   readonly send: (node: NodeId, message: ReplicaMessage) => void;
   /** Remembers that a node may lack the record of a key, until it was sent. */

@@ -15,7 +15,7 @@ import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { StorageError } from "../storage/storage-error.ts";
 import { ReplicaSets } from "./core/replica-sets.ts";
-import { stampAt } from "./core/version.ts";
+import { timestampAt } from "./core/version.ts";
 import { FIRST_PATIENCE_MS } from "./write-coordinator.ts";
 
 const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [never, never, never];
@@ -104,9 +104,9 @@ describe("a leaderless keyspace", () => {
     expect(await read(cluster, n3, "k", "all")).toBe("second");
     // A client can't push the clock into the future.
     const farMs = cluster.clock.wallMs() + 3_600_000;
-    await cluster.answer(n1, clocked(put("k", "third"), stampAt(farMs)));
+    await cluster.answer(n1, clocked(put("k", "third"), timestampAt(farMs)));
     const late = clockOf(await cluster.answer(n1, clocked(get("k"), 0)));
-    expect(late).toBeLessThan(stampAt(farMs));
+    expect(late).toBeLessThan(timestampAt(farMs));
   });
 
   test("a request that waits for a paused replica is answered by one that comes back", async () => {

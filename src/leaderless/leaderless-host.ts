@@ -29,7 +29,7 @@ import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
 import { type KeyspaceRequest, LeaderlessCoordinator } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import { type Actor, msOf, NO_STAMP, type Stamp } from "./core/version.ts";
+import { type Actor, msOf, NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import { STOPPED } from "./errors.ts";
 import { Hints } from "./hints.ts";
 import { KEYSPACES_KEY } from "./keys.ts";
@@ -44,7 +44,7 @@ import { ReplicaReads } from "./replica-reads.ts";
 import { Roots } from "./roots.ts";
 import { ShardSurvey } from "./shard-survey.ts";
 import { StaleReplicas } from "./stale-replicas.ts";
-import { Stamps } from "./stamps.ts";
+import { Timestamps } from "./timestamps.ts";
 
 export interface LeaderlessDependencies {
   readonly self: NodeId;
@@ -91,7 +91,7 @@ const DELETION_RETRY_MS = 5_000;
 export class LeaderlessHost {
   readonly #deps: LeaderlessDependencies;
   readonly #context: LeaderlessContext;
-  readonly stamps: Stamps;
+  readonly timestamps: Timestamps;
   readonly #store: RecordStore;
   readonly #coordinator: LeaderlessCoordinator;
   readonly #replica: LeaderlessReplica;
@@ -114,8 +114,8 @@ export class LeaderlessHost {
     const clock = this.#clockUntilStop(deps.clock);
     this.#deps = { ...deps, clock };
     const { engine, isReachable, log, memberSince, self, setsOf, settingsOf } = deps;
-    this.stamps = new Stamps(this.#deps);
-    const { stamps } = this;
+    this.timestamps = new Timestamps(this.#deps);
+    const { timestamps } = this;
     this.#store = new RecordStore({
       engine,
       clock,
@@ -149,9 +149,9 @@ export class LeaderlessHost {
       setsOf: (shard) => staleReplicas.setsOf(shard),
       settingsOf,
       isReachable,
-      nextStamp: (latest, limit) => stamps.next(latest, limit),
-      isReserved: (stamp) => stamps.isReserved(stamp),
-      observe: (stamp) => stamps.observe(stamp),
+      nextTimestamp: (latest, limit) => timestamps.next(latest, limit),
+      isReserved: (timestamp) => timestamps.isReserved(timestamp),
+      observe: (timestamp) => timestamps.observe(timestamp),
       send: (node, message) => this.#send(node, message),
       hint: (node, place) => this.hints.add(node, place),
     };
@@ -180,9 +180,9 @@ export class LeaderlessHost {
   /** Executes a request on a shard of which this node has a replica. */
   execute(shard: ShardId, request: KeyspaceRequest, sink: ReplySink, requestId: number): void {
     const clock = clockOf(request);
-    // The client has seen changes up to this stamp, perhaps on replicas that this one can't reach: its next
-    // write has to be later.
-    if (clock !== undefined) this.#context.observe(clock as Stamp);
+    // The client has seen changes up to this timestamp, perhaps on replicas that this one can't reach: its
+    // next write has to be later.
+    if (clock !== undefined) this.#context.observe(clock as Timestamp);
     const startedMs = this.#deps.clock.nowMs();
     const reply = (response: ClientResponse) => {
       const latencyMs = this.#deps.clock.nowMs() - startedMs;
@@ -190,7 +190,7 @@ export class LeaderlessHost {
       else this.#deps.stats.write(latencyMs);
       // An explanation is a map, and nothing can follow that.
       const hasNone = clock === undefined || response.kind === "explanation";
-      sink.reply(requestId, hasNone ? response : this.stamps.told(response));
+      sink.reply(requestId, hasNone ? response : this.timestamps.told(response));
     };
     if (this.#isStopped) {
       reply(STOPPED);
@@ -277,10 +277,10 @@ export class LeaderlessHost {
       const { through } = this.#survey.marksOf(shard);
       if (through < oldest) oldest = through;
     }
-    const hasAll = oldest !== NO_STAMP && oldest !== Number.POSITIVE_INFINITY;
+    const hasAll = oldest !== NO_TIMESTAMP && oldest !== Number.POSITIVE_INFINITY;
     return {
       hints: [...this.hints.count()].map(([node, records]) => ({ node, records })),
-      repairedAtMs: hasAll ? msOf(oldest as Stamp) : null,
+      repairedAtMs: hasAll ? msOf(oldest as Timestamp) : null,
     };
   }
 
@@ -388,7 +388,7 @@ export class LeaderlessHost {
     this.#coordinator.endTurn();
     this.#reads.endTurn();
     this.#turnScheduled = false;
-    this.stamps.endTurn();
+    this.timestamps.endTurn();
     this.#frames.endTurn();
     this.#store.commit();
   }

@@ -9,7 +9,7 @@
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
-import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
+import { hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place } from "./replica-messages.ts";
@@ -249,7 +249,7 @@ export class ReadCoordinator {
       read.hashes[read.sets.nodes.indexOf(node)] = record === undefined ? 0 : hashOfRecord(record);
     }
     const theirs = record === "same" ? read.own : record;
-    if (theirs !== undefined) this.#context.observe(latestStampOf(theirs));
+    if (theirs !== undefined) this.#context.observe(latestTimestampOf(theirs));
     if (theirs !== undefined && theirs !== read.own) {
       if (theirs.length >= LARGE_RECORD_BYTES) this.#restartOthers(read);
       const merged = read.merged === undefined ? theirs : mergeEncoded(read.merged, theirs);

@@ -8,7 +8,7 @@ import { totalOf } from "./core/counter.ts";
 import { expiryOf, type LeaderlessRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
 import { encodeVector } from "./core/record-format.ts";
 import { NO_SIBLINGS } from "./core/siblings.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 
 /** The maximum number of bytes of siblings that fit into one response, beside their context. */
 export const SIBLINGS_BYTES_MAX = CLIENT_FRAME_BYTES_MAX - 64 * 1024;
@@ -58,7 +58,7 @@ export function liveValueOf(record: LeaderlessRecord | undefined, nowMs: number)
     case "siblings":
       return record.values.findLast(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
     case "counter": {
-      const exists = record.parts.some((part) => part.stamp !== part.removedStamp);
+      const exists = record.parts.some((part) => part.timestamp !== part.removedTimestamp);
       return exists ? { value: utf8(String(totalOf(record))), expiresAt: 0 } : undefined;
     }
   }
@@ -85,7 +85,7 @@ function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse
   const values = distinct.filter((sibling) => !omitted.includes(sibling)).map(({ value }) => value);
   const seen = record.seen.map((dot) => {
     const oldest = omitted.find(({ actor }) => actor === dot.actor);
-    return oldest === undefined ? dot : { actor: dot.actor, stamp: (oldest.stamp - 1) as Stamp };
+    return oldest === undefined ? dot : { actor: dot.actor, timestamp: (oldest.timestamp - 1) as Timestamp };
   });
   return { kind: "siblings", values, context: encodeVector(seen) };
 }

@@ -4,7 +4,7 @@ import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { encodeRecord } from "./core/record-format.ts";
-import { actor, stampAt } from "./core/version.ts";
+import { actor, timestampAt } from "./core/version.ts";
 import { RecordStore } from "./record-store.ts";
 
 test.each(["shard", "keyspace"])(
@@ -21,7 +21,7 @@ test.each(["shard", "keyspace"])(
     const record = encodeRecord({
       kind: "register",
       actor: actor(1),
-      stamp: stampAt(1),
+      timestamp: timestampAt(1),
       value: utf8("v"),
       expiresAt: 0,
     });

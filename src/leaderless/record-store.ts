@@ -11,7 +11,7 @@ import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Engine, EngineIterator, WriteBatch } from "../storage/engine.ts";
 import type { HashTree } from "./core/hash-tree.ts";
 import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 import {
   ALL_RECORDS,
   deadKey,
@@ -33,7 +33,7 @@ export interface Acknowledgement {
   readonly node: NodeId | undefined;
   readonly id: number;
   /** See `written` in `replica-messages.ts`. */
-  readonly later: Stamp;
+  readonly later: Timestamp;
   /** What is durable is a hint for this node, and not the record. */
   readonly hintFor?: NodeId;
 }

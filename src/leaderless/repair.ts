@@ -8,15 +8,16 @@
  * their records, and exchanges the records that differ. What it learned late, the earlier replicas get in a
  * second round. Learners come last, when this node has what the voters have: then they may vote.
  *
- * First all of them set their clocks ahead of the start of the repair, so that no later change has a stamp
- * from before it. When the repair has then reached every replica and every learner, each change from before
- * its start is everywhere. Only then may a deletion from before be forgotten, and only once it is older than
- * `graceMs`: otherwise a replica that had missed it would bring the deleted value back. Replicas forget up to
- * the same stamp before they compare, since what only one has forgotten would be a difference.
+ * First all of them set their clocks ahead of the start of the repair, so that no later change has a
+ * timestamp from before it. When the repair has then reached every replica and every learner, each change
+ * from before its start is everywhere. Only then may a deletion from before be forgotten, and only once it is
+ * older than `graceMs`: otherwise a replica that had missed it would bring the deleted value back. Replicas
+ * forget up to the same timestamp before they compare, since what only one has forgotten would be a
+ * difference.
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import { Comparison, type RepairRun } from "./comparison.ts";
-import { NO_STAMP, type Stamp, stampAt } from "./core/version.ts";
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
 import type { Roots } from "./roots.ts";
@@ -54,7 +55,7 @@ export class Repair {
   readonly #roots: Roots;
   readonly #running = new Set<ShardId>();
   /** When each shard's last repair began that has missed a replica. */
-  readonly #incomplete = new Map<ShardId, Stamp>();
+  readonly #incomplete = new Map<ShardId, Timestamp>();
   /** When each shard's last repair began, by the monotonic clock, and the members of that time. */
   readonly #begun = new Map<ShardId, { readonly ms: number; readonly version: LogIndex }>();
   /** By shard: the members whose majority has merged its data, and the learners that have all of it. */
@@ -134,13 +135,13 @@ export class Repair {
 
   /** Compares all replicas of a shard. True: all of them took part. */
   async repair(shard: ShardId): Promise<boolean> {
-    const { clock, nextStamp, observe, self, send, setsOf, store } = this.#context;
+    const { clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
     const sets = setsOf(shard);
     const { refusals } = store;
     // What this node has learned may not be on its disk yet, or may never get there.
     const isKept = async () => (await store.settled()) && store.refusals === refusals;
-    const began = stampAt(clock.wallMs());
-    const isTimeKnown = nextStamp(NO_STAMP) !== "noTime";
+    const began = timestampAt(clock.wallMs());
+    const isTimeKnown = nextTimestamp(NO_TIMESTAMP) !== "noTime";
     if (sets === undefined || !isTimeKnown || this.#running.has(shard)) return false;
     observe(began);
     const { version } = sets;
@@ -184,10 +185,10 @@ export class Repair {
    * replica.
    */
   outcomeSince(shard: ShardId, sinceMs: number): "done" | "running" | "incomplete" {
-    const since = stampAt(sinceMs);
+    const since = timestampAt(sinceMs);
     if (this.#survey.marksOf(shard).through >= since) return "done";
     const isRunning = this.#running.has(shard);
-    const hasFailed = !isRunning && (this.#incomplete.get(shard) ?? NO_STAMP) >= since;
+    const hasFailed = !isRunning && (this.#incomplete.get(shard) ?? NO_TIMESTAMP) >= since;
     if (!isRunning) void this.repair(shard);
     return hasFailed ? "incomplete" : "running";
   }
@@ -275,10 +276,10 @@ export class Repair {
   }
 
   /** Up to where deletions are on all replicas, and old enough. */
-  #forgettable(shard: ShardId): Stamp {
+  #forgettable(shard: ShardId): Timestamp {
     const { through } = this.#survey.marksOf(shard);
-    const oldEnough = stampAt(Math.max(0, this.#context.clock.wallMs() - this.#settings.graceMs));
-    return Math.min(through, oldEnough) as Stamp;
+    const oldEnough = timestampAt(Math.max(0, this.#context.clock.wallMs() - this.#settings.graceMs));
+    return Math.min(through, oldEnough) as Timestamp;
   }
 }
 

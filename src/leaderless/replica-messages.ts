@@ -7,7 +7,7 @@
 import { type ByteWriter, CborReader } from "../../protocol/cbor.ts";
 import { decodeKey, decodeKeyspaceId, decodeShard } from "../../protocol/client/request-fields.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type ShardId } from "../../protocol/ids.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 
 /** A key of a leaderless keyspace. */
 export interface Place {
@@ -42,10 +42,10 @@ interface Fields {
   /** Merge this record into yours. */
   write: Place & { readonly version: LogIndex; readonly record: Uint8Array };
   /**
-   * It is durable. `later`: the stamp of the replica's own record where that is a later write, else 0. Only
-   * coordinators of version 0.2.0 use it.
+   * It is durable. `later`: the timestamp of the replica's own record where that is a later write, else 0.
+   * Only coordinators of version 0.2.0 use it.
    */
-  written: { readonly later: Stamp };
+  written: { readonly later: Timestamp };
   /** Send your record, unless it has the hash `known`. */
   read: Place & { readonly version: LogIndex; readonly known: number };
   record: { readonly record: Uint8Array | "same" | undefined };
@@ -61,14 +61,14 @@ interface Fields {
   page: { readonly more: boolean; readonly records: readonly KeyRecord[] };
   /**
    * Send the hashes of these nodes of your hash tree of the shard, after you have forgotten what was deleted
-   * up to `forgotten`. `began`: the stamp of the repair; your clock is to be ahead of it from now on. A
+   * up to `forgotten`. `began`: the timestamp of the repair; your clock is to be ahead of it from now on. A
    * replica that knows other replicas of the shard refuses.
    */
   hashes: {
     readonly shard: ShardId;
     readonly version: LogIndex;
-    readonly began: Stamp;
-    readonly forgotten: Stamp;
+    readonly began: Timestamp;
+    readonly forgotten: Timestamp;
     readonly level: number;
     readonly nodes: readonly number[];
   };
@@ -78,7 +78,7 @@ interface Fields {
    * `depth`: of its tree; it has no nodes below that.
    */
   hashed: {
-    readonly forgotten: Stamp;
+    readonly forgotten: Timestamp;
     readonly isAhead: boolean;
     readonly depth: number;
     readonly hashes: Uint8Array;
@@ -90,10 +90,10 @@ interface Fields {
    * All replicas of these shards have everything up to here: deletions from before may be forgotten once they
    * are old enough.
    */
-  repaired: { readonly through: Stamp; readonly shards: readonly ShardId[] };
+  repaired: { readonly through: Timestamp; readonly shards: readonly ShardId[] };
   refused: { readonly reason: RefusalReason; readonly version: LogIndex };
   /** Name the shards of which you have something else, or know other replicas. `began`: as in `hashes`. */
-  roots: { readonly began: Stamp; readonly roots: readonly ShardRoot[] };
+  roots: { readonly began: Timestamp; readonly roots: readonly ShardRoot[] };
   /** `isAhead`: as in `hashed`. */
   differing: { readonly isAhead: boolean; readonly shards: readonly ShardId[] };
   /**
@@ -138,7 +138,7 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
     type: 2,
     items: 1,
     encode: (writer, { later }) => writer.uint(later),
-    decode: (reader) => ({ later: reader.uint() as Stamp }),
+    decode: (reader) => ({ later: reader.uint() as Timestamp }),
   },
   read: {
     type: 3,
@@ -222,8 +222,8 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
     decode: (reader) => ({
       shard: decodeShard(reader),
       version: logIndex(reader.uint()),
-      began: reader.uint() as Stamp,
-      forgotten: reader.uint() as Stamp,
+      began: reader.uint() as Timestamp,
+      forgotten: reader.uint() as Timestamp,
       level: reader.uint(),
       nodes: decodeList(reader, 1, () => reader.uint()),
     }),
@@ -238,7 +238,7 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
       writer.bytes(hashes);
     },
     decode: (reader) => ({
-      forgotten: reader.uint() as Stamp,
+      forgotten: reader.uint() as Timestamp,
       isAhead: reader.bool(),
       depth: reader.uint(),
       hashes: reader.bytes(),
@@ -285,7 +285,7 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
       encodeNumbers(writer, shards);
     },
     decode: (reader) => ({
-      through: reader.uint() as Stamp,
+      through: reader.uint() as Timestamp,
       shards: decodeList(reader, 1, () => decodeShard(reader)),
     }),
   },
@@ -315,7 +315,7 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
       }
     },
     decode: (reader) => ({
-      began: reader.uint() as Stamp,
+      began: reader.uint() as Timestamp,
       roots: decodeList(reader, 3, () => ({
         shard: decodeShard(reader),
         version: logIndex(reader.uint()),

@@ -5,11 +5,11 @@ import { SCAN_BYTES_MAX } from "../../protocol/limits.ts";
 import {
   hashOfRecord,
   isRegister,
-  latestStampOf,
+  latestTimestampOf,
   mergeEncoded,
-  stampOfRegister,
+  timestampOfRegister,
 } from "./core/record-format.ts";
-import { NO_STAMP, type Stamp } from "./core/version.ts";
+import { NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import { placeOfRecord } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -33,16 +33,16 @@ export class LeaderlessReplica {
       send(from, { kind: "refused", id, reason: "readOnly", version: message.version });
       return;
     }
-    observe(latestStampOf(record));
+    observe(latestTimestampOf(record));
     const before = store.newest(message);
     const merged = before === undefined ? record : mergeEncoded(before, record);
-    let later: Stamp = NO_STAMP;
+    let later: Timestamp = NO_TIMESTAMP;
     if (merged !== before) {
       // The record is a part of a frame, and so is the key.
       const place = { shard: message.shard, keyspace: message.keyspace, key: message.key };
       store.put(place, before, merged === record ? record.slice() : merged);
     } else if (isRegister(record) && hashOfRecord(record) !== hashOfRecord(before!)) {
-      later = stampOfRegister(before!);
+      later = timestampOfRegister(before!);
     }
     store.acknowledge({ node: from, id, later });
   }

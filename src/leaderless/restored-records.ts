@@ -2,7 +2,7 @@ import { CborReader } from "../../protocol/cbor.ts";
 import { decodeKey } from "../../protocol/client/request-fields.ts";
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, QuorumSettings, RestoreData } from "../../protocol/messages.ts";
-import { decodeRecord, latestStampOf } from "./core/record-format.ts";
+import { decodeRecord, latestTimestampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { failureOf } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
@@ -38,7 +38,7 @@ export function restoreRecords(
     );
   };
   for (const [key, record] of records) {
-    context.observe(latestStampOf(record));
+    context.observe(latestTimestampOf(record));
     const place = { shard: request.shard, keyspace: request.keyspace!, key };
     writes.writeBack(place, record, sets, "all", { written });
   }

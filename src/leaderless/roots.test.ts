@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { ReplicaSets } from "./core/replica-sets.ts";
-import type { Stamp } from "./core/version.ts";
+import type { Timestamp } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Questions } from "./questions.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
@@ -30,7 +30,7 @@ function setUp() {
     clock: { wallMs: () => 1000, timer: (_: number, callback: () => void) => setImmediate(callback) },
     store,
     setsOf: () => new ReplicaSets({ voters: [n1, n2], outgoing: [], learners: [] }, logIndex(1)),
-    nextStamp: () => 1,
+    nextTimestamp: () => 1,
     observe: () => true,
     send: (_: unknown, message: ReplicaMessage) => void sent.push(message),
   };
@@ -61,7 +61,7 @@ test("a node does not call a shard equal by a change that its full disk did not 
   const question = SHARDS.map((shard) => ({ shard, version: logIndex(1), root: 7 }));
   const answered = roots.answer(
     n2,
-    { kind: "roots", id: 1, began: 5 as Stamp, roots: question },
+    { kind: "roots", id: 1, began: 5 as Timestamp, roots: question },
     () => false,
   );
   // While the tree of the second shard is being built, the disk has become full: the first one has another

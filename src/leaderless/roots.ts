@@ -8,7 +8,7 @@
  * before the start is in all of these trees.
  */
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
-import { NO_STAMP, stampAt } from "./core/version.ts";
+import { NO_TIMESTAMP, timestampAt } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
 import type { ReplicaMessage, ShardRoot } from "./replica-messages.ts";
@@ -58,10 +58,10 @@ export class Roots {
 
   /** `silent`: nodes that have not answered. They are not waited for again. */
   async #compare(shards: readonly ShardId[], silent: Set<NodeId>): Promise<Iterable<ShardId>> {
-    const { clock, nextStamp, observe, self, send, setsOf, store } = this.#context;
+    const { clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
     for (const shard of shards) await this.#buildTree(shard);
-    const began = stampAt(clock.wallMs());
-    if (nextStamp(NO_STAMP) === "noTime") return [];
+    const began = timestampAt(clock.wallMs());
+    if (nextTimestamp(NO_TIMESTAMP) === "noTime") return [];
     observe(began);
     const differing = new Set<ShardId>();
     const versions = new Map<ShardId, LogIndex>();

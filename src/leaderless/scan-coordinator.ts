@@ -12,7 +12,7 @@ import { keyAfter } from "../../protocol/key-after.ts";
 import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
-import { decodeRecord, hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
+import { decodeRecord, hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { liveValueOf } from "./read-results.ts";
@@ -216,7 +216,7 @@ export class ScanCoordinator {
     const { level, pages, scan, sets } = pending;
     const { records, next } = mergePages(pages);
     const differing = records.filter(({ copies }) => copies < pages.length);
-    for (const { record } of differing) this.#context.observe(latestStampOf(record));
+    for (const { record } of differing) this.#context.observe(latestTimestampOf(record));
     if (differing.length === 0 || !sets.overlaps(level)) {
       this.#take(pending, records, next);
       return;

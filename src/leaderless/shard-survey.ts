@@ -7,7 +7,7 @@ import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { type HashTree, nodeAt } from "./core/hash-tree.ts";
 import { deadFromEncoded, hashOfRecord } from "./core/record-format.ts";
-import { msOf, NO_STAMP, type Stamp } from "./core/version.ts";
+import { msOf, NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import {
   ALL_DEAD,
   deadBefore,
@@ -16,7 +16,7 @@ import {
   placeOfRecord,
   recordsOfShard,
   repairKey,
-  stampOfDead,
+  timestampOfDead,
 } from "./keys.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { KeyHash } from "./replica-messages.ts";
@@ -30,15 +30,15 @@ const TREE_RETRY_MS = 20;
 
 /** How far a shard was repaired, and how far deletions were forgotten. */
 export interface RepairMarks {
-  readonly through: Stamp;
-  readonly forgotten: Stamp;
+  readonly through: Timestamp;
+  readonly forgotten: Timestamp;
 }
 
 /**
  * `saved`: the `through` on disk, which may be behind. After a restart, deletions are then kept for longer.
  */
 interface SavedMarks extends RepairMarks {
-  readonly saved: Stamp;
+  readonly saved: Timestamp;
 }
 
 /** How far it may be behind: shards in which nothing changes should not write to the disk all the time. */
@@ -86,8 +86,8 @@ export class ShardSurvey {
     if (known !== undefined) return known;
     const bytes = this.#engine.getSync(repairKey(shard));
     const numbers = bytes === undefined ? undefined : new DataView(bytes.buffer, bytes.byteOffset);
-    const through = (numbers?.getFloat64(0) ?? NO_STAMP) as Stamp;
-    const forgotten = (numbers?.getFloat64(8) ?? NO_STAMP) as Stamp;
+    const through = (numbers?.getFloat64(0) ?? NO_TIMESTAMP) as Timestamp;
+    const forgotten = (numbers?.getFloat64(8) ?? NO_TIMESTAMP) as Timestamp;
     const marks: SavedMarks = { through, forgotten, saved: through };
     this.#marks.set(shard, marks);
     return marks;
@@ -99,31 +99,33 @@ export class ShardSurvey {
   }
 
   /** Notes how far all replicas have everything. */
-  repaired(shard: ShardId, through: Stamp): void {
+  repaired(shard: ShardId, through: Timestamp): void {
     const { forgotten, saved, through: known } = this.marksOf(shard);
     if (through <= known) return;
     if (msOf(through) - msOf(saved) < SAVE_AFTER_MS) this.#marks.set(shard, { through, forgotten, saved });
     else this.#mark(shard, { through, forgotten });
   }
 
-  /** The shards in which something was deleted or has expired before the stamp that `stampOf` tells. */
-  async shardsToForget(stampOf: (shard: ShardId) => Stamp): Promise<ReadonlySet<ShardId>> {
+  /**
+   * The shards in which something was deleted or has expired before the timestamp that `timestampOf` tells.
+   */
+  async shardsToForget(timestampOf: (shard: ShardId) => Timestamp): Promise<ReadonlySet<ShardId>> {
     const found = new Set<ShardId>();
     using dead = this.#engine.iterate({ prefix: ALL_DEAD, keysOnly: true });
     for (let read = 1; dead.next(); read++) {
       const { shard } = placeOfDead(dead.key);
-      if (stampOfDead(dead.key) < stampOf(shard)) found.add(shard);
+      if (timestampOfDead(dead.key) < timestampOf(shard)) found.add(shard);
       dead.seek(endOfDead(shard));
       if (read % SLICE_SHARDS === 0 || dead.shouldYield) await this.#pause(0);
     }
     return found;
   }
 
-  /** Removes what was deleted or has expired before `stamp`. All replicas have these deletions. */
-  async forget(shard: ShardId, stamp: Stamp): Promise<void> {
+  /** Removes what was deleted or has expired before `timestamp`. All replicas have these deletions. */
+  async forget(shard: ShardId, timestamp: Timestamp): Promise<void> {
     const marks = this.marksOf(shard);
-    if (stamp <= marks.forgotten) return;
-    using dead = this.#engine.iterate({ ...deadBefore(shard, stamp), keysOnly: true });
+    if (timestamp <= marks.forgotten) return;
+    using dead = this.#engine.iterate({ ...deadBefore(shard, timestamp), keysOnly: true });
     for (let read = 1; dead.next(); read++) {
       const entry = dead.key.slice();
       const place = placeOfDead(entry);
@@ -132,11 +134,14 @@ export class ShardSurvey {
       const record = this.#store.newest(place);
       const deadFrom = record === undefined ? undefined : deadFromEncoded(record);
       // The key may have been written again since; then only the old entry goes.
-      if (deadFrom !== undefined && deadFrom < stamp) this.#store.forget(place, record!, entry);
+      if (deadFrom !== undefined && deadFrom < timestamp) this.#store.forget(place, record!, entry);
       else this.#store.batch.delete(entry);
       if (read % SLICE_RECORDS === 0 || dead.shouldYield) await this.#pause(0);
     }
-    this.#mark(shard, { through: stamp > marks.through ? stamp : marks.through, forgotten: stamp });
+    this.#mark(shard, {
+      through: timestamp > marks.through ? timestamp : marks.through,
+      forgotten: timestamp,
+    });
   }
 
   #mark(shard: ShardId, marks: RepairMarks): void {

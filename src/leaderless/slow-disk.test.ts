@@ -9,7 +9,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import type { EngineIterator, ScanRange } from "../storage/engine.ts";
 import { encodeRecord } from "./core/record-format.ts";
-import { actor, stampAt } from "./core/version.ts";
+import { actor, timestampAt } from "./core/version.ts";
 import { RecordStore } from "./record-store.ts";
 import { ShardSurvey } from "./shard-survey.ts";
 
@@ -24,8 +24,8 @@ class SlowEngine extends MemoryEngine {
 test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
   ["building a hash tree", KEYS.length, async (survey) => (await survey.treeOf(SHARD)).root],
   ["listing keys", KEYS.length, (survey) => survey.keysOf(SHARD, 0, new Set([0]))],
-  ["finding shards with deletions", 1, (survey) => survey.shardsToForget(() => stampAt(9))],
-  ["forgetting deletions", KEYS.length, (survey) => survey.forget(SHARD, stampAt(9))],
+  ["finding shards with deletions", 1, (survey) => survey.shardsToForget(() => timestampAt(9))],
+  ["forgetting deletions", KEYS.length, (survey) => survey.forget(SHARD, timestampAt(9))],
 ])("%s pauses after each slow read, and has the same result", async (_, pauses, work) => {
   const run = async (engine: MemoryEngine): Promise<{ result: unknown; timers: number }> => {
     const clock = new VirtualClock();
@@ -33,7 +33,7 @@ test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
     const expired = encodeRecord({
       kind: "register",
       actor: actor(1),
-      stamp: stampAt(1),
+      timestamp: timestampAt(1),
       value: utf8("v"),
       expiresAt: 2,
     });

@@ -11,9 +11,9 @@
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { isRegister, latestStampOf } from "./core/record-format.ts";
+import { isRegister, latestTimestampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import { NO_STAMP } from "./core/version.ts";
+import { NO_TIMESTAMP } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place, RefusalReason } from "./replica-messages.ts";
 
@@ -150,11 +150,11 @@ export class WriteCoordinator {
       hinted: 0,
       failure: "unreachable",
       isOutdated: false,
-      isHeldBack: goal.syncsFirst || !isReserved(latestStampOf(record)),
+      isHeldBack: goal.syncsFirst || !isReserved(latestTimestampOf(record)),
       observer,
     };
     this.#pending.set(id, write);
-    if (sets.bitOf(self) !== 0) store.acknowledge({ node: undefined, id, later: NO_STAMP });
+    if (sets.bitOf(self) !== 0) store.acknowledge({ node: undefined, id, later: NO_TIMESTAMP });
     if (!write.isHeldBack) this.#send(write);
   }
 
@@ -247,7 +247,7 @@ export class WriteCoordinator {
       if ((answered & before.bitOf(node)) !== 0) write.answered |= sets.bitOf(node);
     }
     if (sets.bitOf(self) !== 0 && before.bitOf(self) === 0) {
-      this.#context.store.acknowledge({ node: undefined, id: write.id, later: NO_STAMP });
+      this.#context.store.acknowledge({ node: undefined, id: write.id, later: NO_TIMESTAMP });
     }
     if (!write.isHeldBack) this.#send(write);
     this.#advance(write);
@@ -307,7 +307,7 @@ export class WriteCoordinator {
       hint(node, write.place);
       if (write.goal.countsHints) {
         write.hinted |= bit;
-        store.acknowledge({ node: undefined, id: write.id, later: NO_STAMP, hintFor: node });
+        store.acknowledge({ node: undefined, id: write.id, later: NO_TIMESTAMP, hintFor: node });
         return;
       }
     }

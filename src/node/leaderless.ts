@@ -36,7 +36,7 @@ export interface LeaderlessDependencies {
   readonly host: ReplicaHost;
   readonly keyspaces: () => Keyspaces;
   readonly network: PeerNetwork;
-  /** Stamps changes. All nodes should agree on its `wallMs`. */
+  /** Timestamps changes. All nodes should agree on its `wallMs`. */
   readonly clock: Clock & Pick<ClusterClock, "isSettled">;
   readonly isReachable: (node: NodeId) => boolean;
   readonly stats: RequestStats;

@@ -177,18 +177,18 @@ class Raft implements RaftCore {
   wake(): void {
     if (!this.#quiescent) return;
     this.#wakeSelf();
-    this.#switchToLeader();
+    this.#replyToLeader();
   }
 
   askForCommit(): void {
-    if (this.#log.commit < this.#log.lastIndex) this.#switchToLeader();
+    if (this.#log.commit < this.#log.lastIndex) this.#replyToLeader();
   }
 
   /**
    * Sends the leader an unsolicited heartbeat reply. This wakes a quiescent leader, which resumes its
    * heartbeats. The leader also takes the reply as a request for the commit index.
    */
-  #switchToLeader(outbox: Outbox = this.#outbox): void {
+  #replyToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
     const { id } = this.#config;
     if (leader === undefined || leader === id) return;
@@ -276,7 +276,7 @@ class Raft implements RaftCore {
   keepAlive(): readonly RaftMessage[] {
     if (this.#quiescent) return NOTHING;
     const outbox = new Outbox();
-    if (this.#leadership === undefined) this.#switchToLeader(outbox);
+    if (this.#leadership === undefined) this.#replyToLeader(outbox);
     else this.#leadership.keepAlive(outbox);
     return outbox.takeNow();
   }

@@ -73,11 +73,11 @@ export class LeaderlessMode implements Mode {
 
   /** A client that knows no clocks may go on after an error, while the other node still has its write. */
   sending(request: ShardRequest): number | undefined {
-    return isWrite(request) ? this.#deps.host()?.stamps.limit(request) : undefined;
+    return isWrite(request) ? this.#deps.host()?.timestamps.limit(request) : undefined;
   }
 
   answered(limit: number | undefined, response: ClientResponse): void {
-    this.#deps.host()?.stamps.heard(limit, response);
+    this.#deps.host()?.timestamps.heard(limit, response);
   }
 
   needsSession(): boolean {

@@ -4,9 +4,9 @@
  * increments that it has not seen count on.
  */
 import type { CounterPart, CounterRecord } from "./record.ts";
-import { type Actor, NO_STAMP, type Stamp } from "./version.ts";
+import { type Actor, NO_TIMESTAMP, type Timestamp } from "./version.ts";
 
-export const NO_COUNTER: CounterRecord = { kind: "counter", latest: NO_STAMP, parts: [] };
+export const NO_COUNTER: CounterRecord = { kind: "counter", latest: NO_TIMESTAMP, parts: [] };
 
 /** The value that a client reads; it may be beyond 64 bits, which callers check. */
 export function totalOf({ parts }: CounterRecord): bigint {
@@ -19,28 +19,37 @@ export function totalOf({ parts }: CounterRecord): bigint {
  * An actor's sum begins at 0, and again after a deletion of all its increments. Another replica may still
  * have the earlier sum as removed, so the new part states that nothing of the new sum was removed.
  */
-export function increment(record: CounterRecord, by: bigint, actor: Actor, stamp: Stamp): CounterRecord {
-  const live = record.parts.find((part) => part.actor === actor && part.stamp !== part.removedStamp);
-  const { removedStamp, removedTotal, total } = live ?? {
-    removedStamp: (stamp - 1) as Stamp,
+export function increment(
+  record: CounterRecord,
+  by: bigint,
+  actor: Actor,
+  timestamp: Timestamp,
+): CounterRecord {
+  const live = record.parts.find((part) => part.actor === actor && part.timestamp !== part.removedTimestamp);
+  const { removedTimestamp, removedTotal, total } = live ?? {
+    removedTimestamp: (timestamp - 1) as Timestamp,
     removedTotal: 0n,
     total: 0n,
   };
-  const own: CounterPart = { actor, stamp, total: total + by, removedStamp, removedTotal };
+  const own: CounterPart = { actor, timestamp, total: total + by, removedTimestamp, removedTotal };
   const others = record.parts.filter((part) => part.actor !== actor);
   return {
     kind: "counter",
-    latest: Math.max(record.latest, stamp) as Stamp,
+    latest: Math.max(record.latest, timestamp) as Timestamp,
     parts: [...others, own].sort((a, b) => a.actor - b.actor),
   };
 }
 
 /** The record after a deletion of all increments that it includes. */
-export function deleteCounter(record: CounterRecord, stamp: Stamp): CounterRecord {
+export function deleteCounter(record: CounterRecord, timestamp: Timestamp): CounterRecord {
   return {
     kind: "counter",
-    latest: Math.max(record.latest, stamp) as Stamp,
-    parts: record.parts.map((part) => ({ ...part, removedStamp: part.stamp, removedTotal: part.total })),
+    latest: Math.max(record.latest, timestamp) as Timestamp,
+    parts: record.parts.map((part) => ({
+      ...part,
+      removedTimestamp: part.timestamp,
+      removedTotal: part.total,
+    })),
   };
 }
 
@@ -52,19 +61,19 @@ export function mergeCounters(a: CounterRecord, b: CounterRecord): CounterRecord
   }
   return {
     kind: "counter",
-    latest: Math.max(a.latest, b.latest) as Stamp,
+    latest: Math.max(a.latest, b.latest) as Timestamp,
     parts: [...parts.values()].sort((x, y) => x.actor - y.actor),
   };
 }
 
 function mergeParts(a: CounterPart, b: CounterPart): CounterPart {
-  const newest = a.stamp >= b.stamp ? a : b;
-  const removed = a.removedStamp >= b.removedStamp ? a : b;
+  const newest = a.timestamp >= b.timestamp ? a : b;
+  const removed = a.removedTimestamp >= b.removedTimestamp ? a : b;
   return {
     actor: a.actor,
-    stamp: newest.stamp,
+    timestamp: newest.timestamp,
     total: newest.total,
-    removedStamp: removed.removedStamp,
+    removedTimestamp: removed.removedTimestamp,
     removedTotal: removed.removedTotal,
   };
 }

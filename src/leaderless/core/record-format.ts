@@ -2,13 +2,13 @@
  * Records as bytes: what lies in the engine, and what replicas send each other
  * (`docs/internals/formats/quorum-records.md` is the reference).
  *
- *     register = u8 kind and flags, u56 stamp, u48 actor, [u48 expiry], [u48 actor, u56 stamp, u48 expiry of a later deadline], value
- *     siblings = u8 kind, u56 latest, vector, u16 count, { u48 actor, u56 stamp, u8 flags, [u48 expiry], u32 length, value }
- *     counter  = u8 kind, u56 latest, u16 count, { u48 actor, u56 stamp, i64 total, u56 removed stamp, i64 removed total }
- *     vector   = u16 count, { u48 actor, u56 stamp }
+ *     register = u8 kind and flags, u56 timestamp, u48 actor, [u48 expiry], [u48 actor, u56 timestamp, u48 expiry of a later deadline], value
+ *     siblings = u8 kind, u56 latest, vector, u16 count, { u48 actor, u56 timestamp, u8 flags, [u48 expiry], u32 length, value }
+ *     counter  = u8 kind, u56 latest, u16 count, { u48 actor, u56 timestamp, i64 total, u56 removed timestamp, i64 removed total }
+ *     vector   = u16 count, { u48 actor, u56 timestamp }
  *
- * Numbers are big-endian. A register's stamp and actor come first, so that two of them are compared by their
- * bytes.
+ * Numbers are big-endian. A register's timestamp and actor come first, so that two of them are compared by
+ * their bytes.
  */
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -22,7 +22,7 @@ import {
   type RegisterRecord,
   type Sibling,
 } from "./record.ts";
-import type { Actor, Dot, Stamp, VersionVector } from "./version.ts";
+import type { Actor, Dot, Timestamp, VersionVector } from "./version.ts";
 
 const KINDS = { register: 1, siblings: 2, counter: 3 } as const;
 const KIND_MASK = 0x0f;
@@ -50,7 +50,7 @@ export function encodeRecord(record: LeaderlessRecord): Uint8Array {
       const { value, expiresAt, deadline } = record;
       const flags = (value === undefined ? DELETED : 0) | (expiresAt === 0 ? 0 : EXPIRES);
       writer.u8(KINDS.register | flags | (deadline === undefined ? 0 : LATER_DEADLINE));
-      writer.stamp(record.stamp);
+      writer.timestamp(record.timestamp);
       writer.u48(record.actor);
       if (expiresAt !== 0) writer.u48(expiresAt);
       if (deadline !== undefined) {
@@ -62,7 +62,7 @@ export function encodeRecord(record: LeaderlessRecord): Uint8Array {
     }
     case "siblings":
       writer.u8(KINDS.siblings);
-      writer.stamp(record.latest);
+      writer.timestamp(record.latest);
       writer.u16(record.seen.length);
       for (const dot of record.seen) writer.dot(dot);
       writer.u16(record.values.length);
@@ -76,12 +76,12 @@ export function encodeRecord(record: LeaderlessRecord): Uint8Array {
       break;
     case "counter":
       writer.u8(KINDS.counter);
-      writer.stamp(record.latest);
+      writer.timestamp(record.latest);
       writer.u16(record.parts.length);
       for (const part of record.parts) {
         writer.dot(part);
         writer.i64(part.total);
-        writer.stamp(part.removedStamp);
+        writer.timestamp(part.removedTimestamp);
         writer.i64(part.removedTotal);
       }
   }
@@ -118,7 +118,7 @@ export function decodeRecord(bytes: Uint8Array): LeaderlessRecord {
       record = decodeRegister(reader, first);
       break;
     case KINDS.siblings: {
-      const latest = reader.stamp();
+      const latest = reader.timestamp();
       const seen = reader.list(DOT_BYTES, () => reader.dot());
       record = {
         kind: "siblings",
@@ -129,7 +129,7 @@ export function decodeRecord(bytes: Uint8Array): LeaderlessRecord {
       break;
     }
     case KINDS.counter: {
-      const latest = reader.stamp();
+      const latest = reader.timestamp();
       record = { kind: "counter", latest, parts: reader.list(PART_BYTES, () => readPart(reader)) };
       break;
     }
@@ -160,17 +160,17 @@ export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
   return equalBytes(bytes, a) ? a : equalBytes(bytes, b) ? b : bytes;
 }
 
-/** The stamp of a register. */
-export function stampOfRegister(register: Uint8Array): Stamp {
+/** The timestamp of a register. */
+export function timestampOfRegister(register: Uint8Array): Timestamp {
   const reader = new RecordReader(register);
   reader.u8();
-  return reader.stamp();
+  return reader.timestamp();
 }
 
-/** The stamp of the newest change in a record. */
-export function latestStampOf(record: Uint8Array): Stamp {
+/** The timestamp of the newest change in a record. */
+export function latestTimestampOf(record: Uint8Array): Timestamp {
   // It comes first in every kind of record; only a later deadline of a register lies elsewhere.
-  return (record[0]! & LATER_DEADLINE) === 0 ? stampOfRegister(record) : latestOf(decodeRecord(record));
+  return (record[0]! & LATER_DEADLINE) === 0 ? timestampOfRegister(record) : latestOf(decodeRecord(record));
 }
 
 export function isRegister(record: Uint8Array): boolean {
@@ -178,7 +178,7 @@ export function isRegister(record: Uint8Array): boolean {
 }
 
 /** `deadFrom` of a record as bytes. */
-export function deadFromEncoded(record: Uint8Array): Stamp | undefined {
+export function deadFromEncoded(record: Uint8Array): Timestamp | undefined {
   // Most records are registers without a deadline.
   return record[0] === KINDS.register ? undefined : deadFrom(decodeRecord(record));
 }
@@ -216,27 +216,27 @@ export function decodeVector(bytes: Uint8Array): VersionVector {
 }
 
 function decodeRegister(reader: RecordReader, flags: number): RegisterRecord {
-  const stamp = reader.stamp();
+  const timestamp = reader.timestamp();
   const actor = reader.u48() as Actor;
   const expiresAt = (flags & EXPIRES) === 0 ? 0 : reader.u48();
   const deadline = (flags & LATER_DEADLINE) === 0 ? undefined : { ...reader.dot(), expiresAt: reader.u48() };
   const rest = reader.take(reader.remaining);
   if ((flags & DELETED) !== 0 && rest.length > 0) throw malformed("a deletion has a value");
   const value = (flags & DELETED) === 0 ? rest : undefined;
-  const record = { kind: "register", stamp, actor, value, expiresAt } as const;
+  const record = { kind: "register", timestamp, actor, value, expiresAt } as const;
   return deadline === undefined ? record : { ...record, deadline };
 }
 
 function readSibling(reader: RecordReader): Sibling {
   const dot = reader.dot();
   const expiresAt = (reader.u8() & EXPIRES) === 0 ? 0 : reader.u48();
-  return { actor: dot.actor, stamp: dot.stamp, value: reader.take(reader.u32()), expiresAt };
+  return { actor: dot.actor, timestamp: dot.timestamp, value: reader.take(reader.u32()), expiresAt };
 }
 
 function readPart(reader: RecordReader): CounterPart {
-  const { actor, stamp } = reader.dot();
+  const { actor, timestamp } = reader.dot();
   const total = reader.i64();
-  return { actor, stamp, total, removedStamp: reader.stamp(), removedTotal: reader.i64() };
+  return { actor, timestamp, total, removedTimestamp: reader.timestamp(), removedTotal: reader.i64() };
 }
 
 function malformed(what: string): ProtocolError {
@@ -276,16 +276,16 @@ class RecordWriter {
     this.#at += 8;
   }
 
-  stamp(value: Stamp): void {
+  timestamp(value: Timestamp): void {
     const high = Math.floor(value / U32_RANGE);
     this.u8(high >>> 16);
     this.u16(high & 0xffff);
     this.u32(value % U32_RANGE);
   }
 
-  dot({ actor, stamp }: Dot): void {
+  dot({ actor, timestamp }: Dot): void {
     this.u48(actor);
-    this.stamp(stamp);
+    this.timestamp(timestamp);
   }
 
   append(bytes: Uint8Array): void {
@@ -329,16 +329,16 @@ class RecordReader {
     return new DataView(this.#bytes.buffer, this.#bytes.byteOffset).getBigInt64(at);
   }
 
-  stamp(): Stamp {
+  timestamp(): Timestamp {
     const high = this.u8() * 0x1_0000 + this.u16();
     const value = high * U32_RANGE + this.u32();
     if (!Number.isSafeInteger(value)) throw malformed("a timestamp beyond 53 bits");
-    return value as Stamp;
+    return value as Timestamp;
   }
 
   dot(): Dot {
     const actor = this.u48() as Actor;
-    return { actor, stamp: this.stamp() };
+    return { actor, timestamp: this.timestamp() };
   }
 
   take(length: number): Uint8Array {

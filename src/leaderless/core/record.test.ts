@@ -7,14 +7,14 @@ import { merge } from "./merge.ts";
 import { type CounterRecord, deadFrom, type LeaderlessRecord, type SiblingsRecord } from "./record.ts";
 import { decodeRecord, encodeRecord, mergeEncoded, REGISTER_HEADER_BYTES } from "./record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./siblings.ts";
-import { actor, type Stamp, stampAt, type VersionVector } from "./version.ts";
+import { actor, type Timestamp, timestampAt, type VersionVector } from "./version.ts";
 
 const ACTORS = [actor(11), actor(22), actor(33)];
-const stamp = (value: number) => value as Stamp;
+const timestamp = (value: number) => value as Timestamp;
 
 /**
- * A random register, with few stamps and actors, so that ties occur. A dot stands for one change, so the rest
- * follows from it.
+ * A random register, with few timestamps and actors, so that ties occur. A dot stands for one change, so the
+ * rest follows from it.
  */
 function anyRegister(random: Random): LeaderlessRecord {
   const at = 1 + random.below(6);
@@ -22,14 +22,14 @@ function anyRegister(random: Random): LeaderlessRecord {
   const value = (at + by) % 4 === 0 ? undefined : utf8(`${at} by ${by}`);
   const written = {
     kind: "register",
-    stamp: stamp(at),
+    timestamp: timestamp(at),
     actor: by,
     value,
     expiresAt: at % 3 === 0 ? 1000 + at : 0,
   } as const;
   const later = at + 1 + random.below(3);
   if (value === undefined || random.below(2) === 0) return written;
-  return { ...written, deadline: { actor: by, stamp: stamp(later), expiresAt: 2000 + later } };
+  return { ...written, deadline: { actor: by, timestamp: timestamp(later), expiresAt: 2000 + later } };
 }
 
 describe("three replicas that exchange their records in any order", () => {
@@ -39,7 +39,7 @@ describe("three replicas that exchange their records in any order", () => {
   function converge<T extends LeaderlessRecord>(
     random: Random,
     empty: T,
-    change: (record: T, replica: number, at: Stamp) => T,
+    change: (record: T, replica: number, at: Timestamp) => T,
   ): T {
     const records = ACTORS.map(() => empty);
     let clock = 0;
@@ -47,7 +47,7 @@ describe("three replicas that exchange their records in any order", () => {
       const replica = random.below(3);
       const other = random.below(3);
       if (random.below(3) === 0) records[replica] = merge(records[replica]!, records[other]!) as T;
-      else records[replica] = change(records[replica]!, replica, stamp(++clock));
+      else records[replica] = change(records[replica]!, replica, timestamp(++clock));
     }
     const [a, b, c] = records as [T, T, T];
     const merged = merge(merge(a, b), c);
@@ -85,7 +85,7 @@ describe("three replicas that exchange their records in any order", () => {
         alive.add(`value ${at}`);
         return putSibling(record, context, {
           actor: by,
-          stamp: at,
+          timestamp: at,
           value: utf8(`value ${at}`),
           expiresAt: 0,
         });
@@ -110,18 +110,18 @@ describe("three replicas that exchange their records in any order", () => {
 
 test("a deletion of a counter leaves increments that it has not seen", () => {
   const [a, b] = ACTORS as [(typeof ACTORS)[0], (typeof ACTORS)[0]];
-  const first = increment(NO_COUNTER, 5n, a, stamp(1));
-  const deleted = deleteCounter(first, stamp(2));
-  const meanwhile = increment(increment(first, 2n, a, stamp(3)), 10n, b, stamp(3));
+  const first = increment(NO_COUNTER, 5n, a, timestamp(1));
+  const deleted = deleteCounter(first, timestamp(2));
+  const meanwhile = increment(increment(first, 2n, a, timestamp(3)), 10n, b, timestamp(3));
   expect(totalOf(deleted)).toBe(0n);
-  expect(deadFrom(deleted)).toBe(stamp(2));
+  expect(deadFrom(deleted)).toBe(timestamp(2));
   expect(totalOf(merge(deleted, meanwhile) as CounterRecord)).toBe(12n);
 });
 
 test("a counter that one replica has forgotten starts again at 0", () => {
   const [a] = ACTORS as [(typeof ACTORS)[0]];
-  const deleted = deleteCounter(increment(NO_COUNTER, 5n, a, stamp(1)), stamp(2));
-  const anew = increment(NO_COUNTER, 1n, a, stamp(9));
+  const deleted = deleteCounter(increment(NO_COUNTER, 5n, a, timestamp(1)), timestamp(2));
+  const anew = increment(NO_COUNTER, 1n, a, timestamp(9));
   expect(totalOf(merge(deleted, anew) as CounterRecord)).toBe(1n);
   expect(merge(anew, deleted)).toEqual(merge(deleted, anew));
 });
@@ -130,47 +130,47 @@ test("a value with a deadline is dead from then on, whichever came last", () => 
   const [a, b] = ACTORS as [(typeof ACTORS)[0], (typeof ACTORS)[0]];
   const written: LeaderlessRecord = {
     kind: "register",
-    stamp: stampAt(10),
+    timestamp: timestampAt(10),
     actor: a,
     value: utf8("v"),
     expiresAt: 20,
   };
-  expect(deadFrom(written)).toBe(stampAt(20));
+  expect(deadFrom(written)).toBe(timestampAt(20));
   const extended: LeaderlessRecord = {
     ...written,
-    deadline: { actor: b, stamp: stampAt(15), expiresAt: 90 },
+    deadline: { actor: b, timestamp: timestampAt(15), expiresAt: 90 },
   };
-  expect(deadFrom(merge(written, extended))).toBe(stampAt(90));
-  const later: LeaderlessRecord = { ...written, stamp: stampAt(16), value: utf8("w"), expiresAt: 0 };
+  expect(deadFrom(merge(written, extended))).toBe(timestampAt(90));
+  const later: LeaderlessRecord = { ...written, timestamp: timestampAt(16), value: utf8("w"), expiresAt: 0 };
   expect(merge(extended, later)).toEqual(later);
 });
 
 describe("as bytes", () => {
   const [a, b] = ACTORS as [(typeof ACTORS)[0], (typeof ACTORS)[0]];
   const records: LeaderlessRecord[] = [
-    { kind: "register", stamp: stampAt(4_000_000_000_000), actor: a, value: utf8("v"), expiresAt: 0 },
+    { kind: "register", timestamp: timestampAt(4_000_000_000_000), actor: a, value: utf8("v"), expiresAt: 0 },
     {
       kind: "register",
-      stamp: stamp(1),
+      timestamp: timestamp(1),
       actor: actor(2 ** 48 - 1),
       value: new Uint8Array(0),
       expiresAt: 2 ** 45,
     },
-    { kind: "register", stamp: stamp(1), actor: a, value: undefined, expiresAt: 0 },
+    { kind: "register", timestamp: timestamp(1), actor: a, value: undefined, expiresAt: 0 },
     {
       kind: "register",
-      stamp: stamp(1),
+      timestamp: timestamp(1),
       actor: a,
       value: utf8("v"),
       expiresAt: 7,
-      deadline: { actor: b, stamp: stamp(2), expiresAt: 8 },
+      deadline: { actor: b, timestamp: timestamp(2), expiresAt: 8 },
     },
     putSibling(
-      putSibling(NO_SIBLINGS, [], { actor: a, stamp: stamp(7), value: utf8("one"), expiresAt: 0 }),
+      putSibling(NO_SIBLINGS, [], { actor: a, timestamp: timestamp(7), value: utf8("one"), expiresAt: 0 }),
       [],
-      { actor: b, stamp: stamp(8), value: utf8("two"), expiresAt: 99 },
+      { actor: b, timestamp: timestamp(8), value: utf8("two"), expiresAt: 99 },
     ),
-    increment(increment(NO_COUNTER, -(2n ** 63n), a, stamp(5)), 2n ** 63n - 1n, b, stamp(6)),
+    increment(increment(NO_COUNTER, -(2n ** 63n), a, timestamp(5)), 2n ** 63n - 1n, b, timestamp(6)),
   ];
 
   test("records come back as they were", () => {
@@ -199,9 +199,9 @@ describe("as bytes", () => {
 });
 
 test("merging siblings that add nothing returns the same bytes, so that a replica does not store them again", () => {
-  const sibling = { actor: ACTORS[0]!, stamp: stamp(1), value: utf8("a"), expiresAt: 0 };
+  const sibling = { actor: ACTORS[0]!, timestamp: timestamp(1), value: utf8("a"), expiresAt: 0 };
   const older = putSibling(NO_SIBLINGS, [], sibling);
-  const newer = encodeRecord(putSibling(older, [], { ...sibling, stamp: stamp(2) }));
+  const newer = encodeRecord(putSibling(older, [], { ...sibling, timestamp: timestamp(2) }));
   expect(mergeEncoded(newer, newer.slice())).toBe(newer);
   expect(mergeEncoded(newer, encodeRecord(older))).toBe(newer);
   expect(mergeEncoded(encodeRecord(older), newer)).toBe(newer);

@@ -9,7 +9,7 @@
  *
  * A deletion is a change like others; its record stays until every replica has it (`deadFrom`).
  */
-import { type Actor, type Dot, type Stamp, stampAt, type VersionVector } from "./version.ts";
+import { type Actor, type Dot, type Timestamp, timestampAt, type VersionVector } from "./version.ts";
 
 export interface RegisterRecord extends Dot {
   readonly kind: "register";
@@ -37,26 +37,26 @@ export interface Sibling extends Dot {
 export interface SiblingsRecord {
   readonly kind: "siblings";
   /** Of the newest change, deletions included. */
-  readonly latest: Stamp;
+  readonly latest: Timestamp;
   /** All changes that are included here, those that were replaced as well. */
   readonly seen: VersionVector;
-  /** Ordered by stamp and actor. */
+  /** Ordered by timestamp and actor. */
   readonly values: readonly Sibling[];
 }
 
 export interface CounterPart {
   readonly actor: Actor;
   /** Of the actor's last increment, and the sum of all of them. */
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly total: bigint;
   /** The actor's last increment that a deletion has seen, and the sum up to there, which counts no more. */
-  readonly removedStamp: Stamp;
+  readonly removedTimestamp: Timestamp;
   readonly removedTotal: bigint;
 }
 
 export interface CounterRecord {
   readonly kind: "counter";
-  readonly latest: Stamp;
+  readonly latest: Timestamp;
   /** Ordered by actor. */
   readonly parts: readonly CounterPart[];
 }
@@ -68,33 +68,38 @@ export function expiryOf(record: RegisterRecord): number {
   return (record.deadline ?? record).expiresAt;
 }
 
-/** The stamp of the newest change in a record. */
-export function latestOf(record: LeaderlessRecord): Stamp {
-  return record.kind === "register" ? (record.deadline ?? record).stamp : record.latest;
+/** The timestamp of the newest change in a record. */
+export function latestOf(record: LeaderlessRecord): Timestamp {
+  return record.kind === "register" ? (record.deadline ?? record).timestamp : record.latest;
 }
 
 /**
  * From when on a record holds nothing that can be read, if nothing changes: a deletion since it was made, a
  * value since it expires. `undefined` if never.
  */
-export function deadFrom(record: LeaderlessRecord): Stamp | undefined {
+export function deadFrom(record: LeaderlessRecord): Timestamp | undefined {
   switch (record.kind) {
     case "register":
-      return record.value === undefined ? record.stamp : expiryStamp(record.deadline ?? record);
+      return record.value === undefined ? record.timestamp : expiryTimestamp(record.deadline ?? record);
     case "siblings": {
       let from = record.latest;
       for (const sibling of record.values) {
-        const expiry = expiryStamp(sibling);
+        const expiry = expiryTimestamp(sibling);
         if (expiry === undefined) return undefined;
         if (expiry > from) from = expiry;
       }
       return from;
     }
     case "counter":
-      return record.parts.every((part) => part.stamp === part.removedStamp) ? record.latest : undefined;
+      return record.parts.every((part) => part.timestamp === part.removedTimestamp)
+        ? record.latest
+        : undefined;
   }
 }
 
-function expiryStamp({ expiresAt, stamp }: Dot & { readonly expiresAt: number }): Stamp | undefined {
-  return expiresAt === 0 ? undefined : (Math.max(stamp, stampAt(expiresAt)) as Stamp);
+function expiryTimestamp({
+  expiresAt,
+  timestamp,
+}: Dot & { readonly expiresAt: number }): Timestamp | undefined {
+  return expiresAt === 0 ? undefined : (Math.max(timestamp, timestampAt(expiresAt)) as Timestamp);
 }

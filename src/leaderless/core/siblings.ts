@@ -14,20 +14,20 @@ import {
   compareDots,
   covers,
   join,
-  NO_STAMP,
-  type Stamp,
+  NO_TIMESTAMP,
+  type Timestamp,
   type VersionVector,
 } from "./version.ts";
 
-export const NO_SIBLINGS: SiblingsRecord = { kind: "siblings", latest: NO_STAMP, seen: [], values: [] };
+export const NO_SIBLINGS: SiblingsRecord = { kind: "siblings", latest: NO_TIMESTAMP, seen: [], values: [] };
 
 /** The record after a client that has seen `context` writes the sibling `written`. */
 export function putSibling(record: SiblingsRecord, context: VersionVector, written: Sibling): SiblingsRecord {
-  const { actor, stamp } = written;
+  const { actor, timestamp } = written;
   return {
     kind: "siblings",
-    latest: later(record.latest, stamp),
-    seen: join(join(record.seen, context), [{ actor, stamp }]),
+    latest: later(record.latest, timestamp),
+    seen: join(join(record.seen, context), [{ actor, timestamp }]),
     values: [...record.values.filter((value) => !covers(context, value)), written].sort(compareDots),
   };
 }
@@ -37,12 +37,12 @@ export function deleteSiblings(
   record: SiblingsRecord,
   context: VersionVector,
   actor: Actor,
-  stamp: Stamp,
+  timestamp: Timestamp,
 ): SiblingsRecord {
   return {
     kind: "siblings",
-    latest: later(record.latest, stamp),
-    seen: join(join(record.seen, context), [{ actor, stamp }]),
+    latest: later(record.latest, timestamp),
+    seen: join(join(record.seen, context), [{ actor, timestamp }]),
     values: record.values.filter((value) => !covers(context, value)),
   };
 }
@@ -63,10 +63,10 @@ export function mergeSiblings(a: SiblingsRecord, b: SiblingsRecord): SiblingsRec
   };
 }
 
-function has(record: SiblingsRecord, { actor, stamp }: Sibling): boolean {
-  return record.values.some((value) => value.actor === actor && value.stamp === stamp);
+function has(record: SiblingsRecord, { actor, timestamp }: Sibling): boolean {
+  return record.values.some((value) => value.actor === actor && value.timestamp === timestamp);
 }
 
-function later(a: Stamp, b: Stamp): Stamp {
+function later(a: Timestamp, b: Timestamp): Timestamp {
   return a > b ? a : b;
 }

@@ -16,18 +16,18 @@ declare const brand: unique symbol;
  * A moment of a hybrid clock: milliseconds since the epoch times `MOMENTS_PER_MS`, and a counter. Safe until
  * the year 2109.
  */
-export type Stamp = number & { readonly [brand]: "Stamp" };
+export type Timestamp = number & { readonly [brand]: "Stamp" };
 /**
  * A node with the data that it has, as a number of 48 bits: a node that loses its disk, or deletes its data
  * of a shard, is another actor.
  */
 export type Actor = number & { readonly [brand]: "Actor" };
 
-export const NO_STAMP = 0 as Stamp;
+export const NO_TIMESTAMP = 0 as Timestamp;
 const ACTOR_MAX = 2 ** 48 - 1;
 
-export const stampAt = (ms: number): Stamp => (Math.floor(ms) * MOMENTS_PER_MS) as Stamp;
-export const msOf = (stamp: Stamp): number => Math.floor(stamp / MOMENTS_PER_MS);
+export const timestampAt = (ms: number): Timestamp => (Math.floor(ms) * MOMENTS_PER_MS) as Timestamp;
+export const msOf = (timestamp: Timestamp): number => Math.floor(timestamp / MOMENTS_PER_MS);
 
 export function actor(value: number): Actor {
   assert(Number.isInteger(value) && value > 0 && value <= ACTOR_MAX, `invalid actor ${value}`);
@@ -42,21 +42,21 @@ export function nextActor(first: Actor, changes: number): Actor {
 /** One change of a key. */
 export interface Dot {
   readonly actor: Actor;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
 }
 
 /** The order in which the last writer wins: by time, then by actor, so that all replicas agree about ties. */
 export function compareDots(a: Dot, b: Dot): number {
-  return a.stamp - b.stamp || a.actor - b.actor;
+  return a.timestamp - b.timestamp || a.actor - b.actor;
 }
 
 /** The newest dot of each actor, ordered by actor; each actor once. */
 export type VersionVector = readonly Dot[];
 
 /** Whether `vector` includes the change `dot`. */
-export function covers(vector: VersionVector, { actor, stamp }: Dot): boolean {
+export function covers(vector: VersionVector, { actor, timestamp }: Dot): boolean {
   const found = vector.find((entry) => entry.actor === actor);
-  return found !== undefined && found.stamp >= stamp;
+  return found !== undefined && found.timestamp >= timestamp;
 }
 
 /** The smallest vector that includes both. */
@@ -74,7 +74,7 @@ export function join(a: VersionVector, b: VersionVector): VersionVector {
       joined.push(right);
       j++;
     } else {
-      joined.push(left.stamp >= right.stamp ? left : right);
+      joined.push(left.timestamp >= right.timestamp ? left : right);
       i++;
       j++;
     }

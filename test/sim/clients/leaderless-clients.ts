@@ -15,7 +15,7 @@ import {
   type QuorumSettings,
   type QuorumWrite,
 } from "../../../protocol/messages.ts";
-import { stampAt } from "../../../src/leaderless/core/version.ts";
+import { timestampAt } from "../../../src/leaderless/core/version.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { Action } from "../../support/history.ts";
@@ -315,7 +315,7 @@ export class LeaderlessClients {
       answersOld: false,
       keyspace: this.#keyspaces.get("lww")!,
     };
-    setClock(request, stampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS));
+    setClock(request, timestampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS));
     return request;
   }
 

@@ -10,7 +10,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "count-is-sent-before-it-is-durable",
     WRITES,
-    "isHeldBack: goal.syncsFirst || !isReserved(latestStampOf(record)),",
+    "isHeldBack: goal.syncsFirst || !isReserved(latestTimestampOf(record)),",
     "isHeldBack: false,",
   ),
   mutant("hint-counts-as-an-answer", WRITES, "if (write.goal.countsHints) {", "if (write.id >= 0) {"),
@@ -31,8 +31,8 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     file: "src/leaderless/core/record-format.ts",
     edits: [
       {
-        find: "stampOfRegister(record) : latestOf(decodeRecord(record));",
-        replace: "stampOfRegister(record) : stampOfRegister(record);",
+        find: "timestampOfRegister(record) : latestOf(decodeRecord(record));",
+        replace: "timestampOfRegister(record) : timestampOfRegister(record);",
       },
     ],
   },
@@ -63,8 +63,8 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "deletion-is-forgotten-before-all-replicas-have-it",
     "src/leaderless/repair.ts",
-    "return Math.min(through, oldEnough) as Stamp;",
-    "return Math.max(through, oldEnough) as Stamp;",
+    "return Math.min(through, oldEnough) as Timestamp;",
+    "return Math.max(through, oldEnough) as Timestamp;",
   ),
   mutant(
     "read-does-not-write-back",
@@ -129,9 +129,9 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "late-attempt-is-stamped-as-a-new-write",
-    "src/leaderless/stamps.ts",
-    "return limit === undefined || stamp <= limit ||",
-    "return stamp > 0 ||",
+    "src/leaderless/timestamps.ts",
+    "return limit === undefined || timestamp <= limit ||",
+    "return timestamp > 0 ||",
   ),
   mutant(
     "given-up-attempt-may-win",

@@ -73,11 +73,11 @@ export class CommandGuard {
   /**
    * Runs one synchronous part of a command under the `WorkMeter`'s limits. An exception fails the command.
    */
-  run(execution: Execution, step: () => void | Promise<void>): void {
+  run(execution: Execution, action: () => void | Promise<void>): void {
     const outer = this.#current;
     this.#current = execution;
     try {
-      const result = this.#work.measure(step);
+      const result = this.#work.measure(action);
       if (result instanceof Promise)
         result.catch((error: unknown) => execution.client.fail(execution.position, error));
     } catch (error) {

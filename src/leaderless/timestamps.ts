@@ -1,6 +1,6 @@
 /**
- * The stamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and the
- * limits of attempts (`protocol/client/causal-clock.ts`).
+ * The timestamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and
+ * the limits of attempts (`protocol/client/causal-clock.ts`).
  */
 import {
   clockOf,
@@ -15,10 +15,10 @@ import type { ClientResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { HybridClock, isFromTheFuture } from "./core/hybrid-clock.ts";
-import { NO_STAMP, type Stamp } from "./core/version.ts";
+import { NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import { CLOCK_KEY } from "./keys.ts";
 
-export interface StampsDependencies {
+export interface TimestampsDependencies {
   readonly clock: Pick<Clock, "wallMs">;
   /** Whether the clock's `wallMs` can be relied on now. */
   readonly isTimeSettled: () => boolean;
@@ -26,8 +26,8 @@ export interface StampsDependencies {
   readonly onFatal: (error: Error) => void;
 }
 
-export class Stamps {
-  readonly #deps: StampsDependencies;
+export class Timestamps {
+  readonly #deps: TimestampsDependencies;
   readonly #hybridClock: HybridClock;
   /** What clients are told of the time in this turn; 0: it can't be relied on. */
   #toldMs: number | undefined;
@@ -37,32 +37,34 @@ export class Stamps {
    * ahead that the hybrid clock does not follow. The next attempts have to, or their limits would always have
    * passed.
    */
-  #heard: Stamp = NO_STAMP;
+  #heard: Timestamp = NO_TIMESTAMP;
 
-  constructor(deps: StampsDependencies) {
+  constructor(deps: TimestampsDependencies) {
     this.#deps = deps;
     this.#hybridClock = new HybridClock(reservedIn(deps.engine));
     this.endTurn();
   }
 
-  /** See `LeaderlessContext.nextStamp`. */
-  next(latest: Stamp, limit: Stamp | undefined): Stamp | "noTime" | "tooLate" {
+  /** See `LeaderlessContext.nextTimestamp`. */
+  next(latest: Timestamp, limit: Timestamp | undefined): Timestamp | "noTime" | "tooLate" {
     const { clock, isTimeSettled } = this.#deps;
     if (!isTimeSettled()) return "noTime";
     const nowMs = clock.wallMs();
-    const stamp = this.#hybridClock.next(nowMs, latest);
-    // A key whose stamp a wrong clock has set far ahead can still be written.
-    return limit === undefined || stamp <= limit || isFromTheFuture(latest, nowMs) ? stamp : "tooLate";
+    const timestamp = this.#hybridClock.next(nowMs, latest);
+    // A key whose timestamp a wrong clock has set far ahead can still be written.
+    return limit === undefined || timestamp <= limit || isFromTheFuture(latest, nowMs)
+      ? timestamp
+      : "tooLate";
   }
 
   /** See `HybridClock`. */
-  isReserved(stamp: Stamp): boolean {
-    return this.#hybridClock.isReserved(stamp);
+  isReserved(timestamp: Timestamp): boolean {
+    return this.#hybridClock.isReserved(timestamp);
   }
 
   /** See `HybridClock`. */
-  observe(stamp: Stamp): boolean {
-    return this.#hybridClock.observe(stamp, this.#deps.clock.wallMs());
+  observe(timestamp: Timestamp): boolean {
+    return this.#hybridClock.observe(timestamp, this.#deps.clock.wallMs());
   }
 
   /** The response with this node's clock and the time. */
@@ -94,11 +96,11 @@ export class Stamps {
     const isOpen = response.kind === "error" && ERRORS[response.error].outcome === "unknown";
     const clock = isOpen ? limit : clockOf(response);
     if (clock === undefined) return;
-    this.observe(clock as Stamp);
-    this.#heard = Math.max(this.#heard, clock) as Stamp;
+    this.observe(clock as Timestamp);
+    this.#heard = Math.max(this.#heard, clock) as Timestamp;
   }
 
-  /** Reserves more stamps if necessary. */
+  /** Reserves more timestamps if necessary. */
   endTurn(): void {
     this.#toldMs = undefined;
     const { clock, engine, isTimeSettled, onFatal } = this.#deps;
@@ -123,9 +125,9 @@ export class Stamps {
   }
 }
 
-function reservedIn(engine: Engine): Stamp {
+function reservedIn(engine: Engine): Timestamp {
   const bytes = engine.getSync(CLOCK_KEY);
   return bytes === undefined
-    ? NO_STAMP
-    : (new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) as Stamp);
+    ? NO_TIMESTAMP
+    : (new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) as Timestamp);
 }

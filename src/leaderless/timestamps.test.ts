@@ -8,14 +8,14 @@ import { consoleLog } from "../env/console-log.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { openLsm } from "../storage/lsm.ts";
-import { Stamps } from "./stamps.ts";
+import { Timestamps } from "./timestamps.ts";
 
 test("a node whose clock is far behind the replicas' gives its next attempt a limit that they accept", async () => {
   const fs = new MemoryFileSystem();
   const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: consoleLog("error") };
   const engine = await openLsm(env, "/d/store", {});
   const nowMs = 1_000_000;
-  const stamps = new Stamps({
+  const timestamps = new Timestamps({
     engine,
     clock: { wallMs: () => nowMs },
     isTimeSettled: () => true,
@@ -35,19 +35,19 @@ test("a node whose clock is far behind the replicas' gives its next attempt a li
   const refusal: ClientResponse = { ...errorResponse("TOO_LATE", "the write came after its limit") };
   setClock(refusal, theirs);
   const first = attempt();
-  const limit = stamps.limit(first);
+  const limit = timestamps.limit(first);
   expect(limitOf(first)!).toBeLessThan(theirs);
-  stamps.heard(limit, refusal);
+  timestamps.heard(limit, refusal);
   const second = attempt();
-  stamps.limit(second);
+  timestamps.limit(second);
   expect(limitOf(second)!).toBeGreaterThan(theirs);
   expect(clockOf(second)).toBe(theirs);
   // A forwarded write keeps the clock and the limit of its client.
   const forwarded = attempt();
   setClock(forwarded, 7);
   setLimit(forwarded, 9);
-  expect([stamps.limit(forwarded), clockOf(forwarded), limitOf(forwarded)]).toEqual([undefined, 7, 9]);
+  expect([timestamps.limit(forwarded), clockOf(forwarded), limitOf(forwarded)]).toEqual([undefined, 7, 9]);
   // Its own changes keep the right time.
-  expect(stamps.next(0 as never, undefined)).toBeLessThan((nowMs + 10_000) * MOMENTS_PER_MS);
+  expect(timestamps.next(0 as never, undefined)).toBeLessThan((nowMs + 10_000) * MOMENTS_PER_MS);
   await engine.close();
 });
