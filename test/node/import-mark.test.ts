@@ -47,6 +47,15 @@ test.each([A, B])(
   },
 );
 
+test("watchers learn the real type of a key whose count an import caches", async () => {
+  using library = await connect(`127.0.0.1:${node.port}`);
+  await client.call("PFADD", A, "element");
+  using watcher = library.watch({ prefix: A });
+  await watcher.ready;
+  await block(A, "", "v1", ["PFCOUNT", A]);
+  expect((await watcher[Symbol.asyncIterator]().next()).value).toMatchObject({ type: "string" });
+});
+
 test("a marked shard hides expired keys and keeps them for the import, until the mark goes", async () => {
   using events = await RespClient.connect(node.port);
   await events.call("SUBSCRIBE", "__keyevent@0__:expired");

@@ -73,7 +73,8 @@ export function cacheCount(transaction: Transaction, key: Uint8Array, count: big
   if (getSketch(transaction, key) === undefined) return;
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigInt64(0, count, true);
-  transaction.splice(key, CACHE_OFFSET, bytes.length, bytes, NO_EVENT);
+  // The event tells watchers that the key is a string.
+  transaction.splice(key, CACHE_OFFSET, bytes.length, bytes, EVENT);
 }
 
 /** Stores the union of the keys in the first. The result is dense if any of them is. */

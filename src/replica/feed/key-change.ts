@@ -23,8 +23,7 @@ const SPLICE_EVENTS: Readonly<Record<KeyType, readonly string[]>> = {
   list: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim"],
   set: ["sadd", "srem", "spop"],
   zset: "zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex".split(" "),
-  // Redis has no event for changes of pending entries, such as XACK makes. The only other splice without an
-  // event is the count that PFCOUNT caches during an import, so watchers are told the wrong type for it.
+  // Redis has no event for changes of pending entries, such as XACK makes.
   stream: [NO_EVENT, "xadd", "xdel", "xtrim", "xsetid"].concat(
     ["create", "destroy", "setid", "createconsumer", "delconsumer"].map((action) => `xgroup-${action}`),
   ),
