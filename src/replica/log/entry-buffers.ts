@@ -4,13 +4,11 @@ import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { Slab } from "../../lib/slab.ts";
 import { EntryReader } from "../state/entry-codec.ts";
 
-/**
- * The maximum number of unused writers. During a flush all shards of a node may need one at the same time.
- */
+/** The maximum number of unused writers to keep. All groups of a node may need a writer at the same time. */
 const SPARE_MAX = 2 * SHARDS_MAX;
 
 /**
- * The buffers in which log entries are built and read. All shards of a node share them, so an idle shard
+ * The buffers in which log entries are built and read. All groups of a node share them, so an idle group
  * needs none.
  */
 export class EntryBuffers {
@@ -20,7 +18,7 @@ export class EntryBuffers {
   readonly #spare: ByteWriter[] = [];
 
   /**
-   * `slabBytes`: entries are copied into buffers of this size (`Slab`). `program`: what runs on this node.
+   * Entries are copied into buffers of `slabBytes` (`Slab`). `program` is the version that runs on this node.
    */
   constructor(slabBytes: number, program: Program = THIS_PROGRAM) {
     this.#slab = new Slab(slabBytes);

@@ -1,11 +1,11 @@
 import type { EntrySlot } from "./group-log.ts";
 
-/** About what an entry takes in memory beside its data. */
+/** The approximate memory overhead of an entry, in addition to its data. */
 const SLOT_BYTES = 256;
 
 /**
- * Keeps the data of the newest log entries in memory, for followers and for applying. Older data is read from
- * the files.
+ * Keeps the data of the newest log entries in memory, to send them to followers and to apply them. Older data
+ * is read from the files.
  */
 export class EntryCache {
   readonly #bytesMax: number;
@@ -23,7 +23,9 @@ export class EntryCache {
     this.#bytes += slot.length + SLOT_BYTES;
   }
 
-  /** Drops the oldest data beyond the limit. Data that is in no file yet stays. */
+  /**
+   * Drops the oldest data until the cache is within its limit. Data that is not written to a file yet stays.
+   */
   evict(): void {
     while (this.#bytes > this.#bytesMax && this.#head < this.#slots.length) {
       const slot = this.#slots[this.#head]!;

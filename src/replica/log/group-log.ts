@@ -28,12 +28,14 @@ export interface EntrySlot {
  */
 export class GroupLog implements LogReader {
   hardState: HardState = EMPTY_HARD_STATE;
-  /** The last position in the logs of earlier replicas of this group, which were removed from this node. */
+  /** The last log position that any removed replica of this group had reached on this node. */
   floor: LogFloor = NO_FLOOR;
-  /** A replica was removed, and the engine may still hold its data. */
+  /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
   #slots: EntrySlot[] = [];
-  /** Slots before this place are compacted. The array is cut from time to time. */
+  /**
+   * The slots before this array index are compacted. `compact` removes them from the array from time to time.
+   */
   #head = 0;
   #compactedIndex: LogIndex = INDEX_ZERO;
   #compactedTerm: Term = TERM_ZERO;
@@ -94,7 +96,9 @@ export class GroupLog implements LogReader {
     return found;
   }
 
-  /** Adds the entry at `index` and drops the entries from there on. A log has no gaps. */
+  /**
+   * Stores the entry at `index`, and drops any old entries from `index` on. The entry must not leave a gap.
+   */
   put(index: LogIndex, slot: EntrySlot): void {
     if (index <= this.#compactedIndex) {
       broken(`cannot write entry ${index}: the log is compacted up to ${this.#compactedIndex}`);
@@ -122,8 +126,8 @@ export class GroupLog implements LogReader {
   }
 
   /**
-   * During recovery: a compaction mark says that the entries up to `index` are dropped. Returns false if the
-   * log holds an entry of another term there.
+   * Replays a compaction mark during recovery: drops the entries up to `index`. Returns `false` if the log's
+   * entry at `index` has a term other than `term`.
    */
   begin(index: LogIndex, term: Term): boolean {
     if (index < this.#compactedIndex) return true;
@@ -143,8 +147,8 @@ export class GroupLog implements LogReader {
   }
 
   /**
-   * Drops the log of a removed replica. Its hard state and its last position stay: they bind the next
-   * replica.
+   * Drops the log of a removed replica. The term, the vote and the last position (`floor`) stay, because the
+   * group's next replica on this node must honor the old one's votes and acknowledgements.
    */
   drop(floor: LogFloor): void {
     this.restart(INDEX_ZERO, TERM_ZERO);
@@ -153,12 +157,17 @@ export class GroupLog implements LogReader {
     this.mustClear = true;
   }
 
-  /** The segment of the oldest entry; `undefined` if there is none, or it is in no file yet. */
+  /**
+   * The segment of the oldest entry. It is `undefined` if the log is empty or that entry is not written yet.
+   */
   get oldestSegment(): Segment | undefined {
     return this.#slots[this.#head]?.segment;
   }
 
-  /** The last entry that lies in a segment before the one with this number, or the compaction point. */
+  /**
+   * Returns the index of the last entry in any segment numbered below `segment`. If there is no such entry,
+   * returns the index of the last compacted entry.
+   */
   lastIndexBefore(segment: number): LogIndex {
     let low = this.#head;
     for (let high = this.#slots.length; low < high; ) {

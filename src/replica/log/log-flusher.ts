@@ -1,7 +1,8 @@
 /**
- * Drives the flushes of the node's Raft log: one at a time, each for all groups that have written since the
- * last. It also watches the disk. A full disk makes the node read-only until the flush succeeds. Of a full or
- * slow disk it tells the host, which hands leadership over.
+ * Drives the flushes of the node's Raft log. One flush runs at a time, and covers all groups that have
+ * written since the previous flush. The flusher also watches the disk. A full disk makes the node read-only
+ * until the flush succeeds. If the disk is full or slow, the flusher tells the host to transfer leadership to
+ * other nodes.
  */
 import type { Clock, Log } from "../../env/env.ts";
 import { isOutOfDescriptors, isShortage } from "../../storage/storage-error.ts";
@@ -12,7 +13,7 @@ import { SlowDiskDetector, type SlowDiskLimits } from "./slow-disk-detector.ts";
 
 export interface LogFlusherOptions extends SlowDiskLimits {
   readonly tickMs: number;
-  /** A full disk is tried again this often. */
+  /** How often a flush is retried while the disk is full. */
   readonly diskFullRetryMs: number;
 }
 
@@ -22,7 +23,7 @@ export interface LogFlusherDependencies {
   readonly logStore: Pick<LogStore, "flush" | "flushNow" | "hasGathered">;
   readonly removals: Pick<ReplicaRemovals, "flushStarted" | "flushEnded">;
   readonly wake: (replica: Replica) => void;
-  /** The disk became full or slow: this node should not lead. */
+  /** Called when the disk becomes full or slow, so that this node transfers its leaderships. */
   readonly handOver: () => void;
   /** Runs `work`. An error stops the node. */
   readonly guard: (work: () => void) => void;
@@ -30,10 +31,11 @@ export interface LogFlusherDependencies {
 }
 
 /**
- * A node that is alone syncs on the event loop's thread, as Redis does, while the last syncs were short.
- * Handing a sync to another thread costs as much as the sync itself: without that, a write of one client
- * takes 160 instead of 213 microseconds of processor time, one of 50 clients 34 instead of 41. With other
- * nodes the thread has better things to do meanwhile.
+ * If the groups of a flush have no other members, and the last `SHORT_SYNCS_MIN` syncs each took less than
+ * `SHORT_SYNC_MS`, the node syncs on the event loop's thread, as Redis does. Handing a short sync to another
+ * thread costs as much as the sync itself. Avoiding that cuts the CPU time of a write from 213 to 160
+ * microseconds with one client, and from 41 to 34 with 50 clients. If a group has other members, the event
+ * loop must stay free to replicate to them.
  */
 const SHORT_SYNC_MS = 1;
 const SHORT_SYNCS_MIN = 16;
@@ -42,7 +44,7 @@ export class LogFlusher {
   readonly #deps: LogFlusherDependencies;
   readonly #options: LogFlusherOptions;
   readonly #disk: SlowDiskDetector;
-  /** Replicas that advanced since the last flush began. */
+  /** The replicas that have added to the log since the last flush began. */
   #gathered = new Set<Replica>();
   /** The replicas of the flush under way. */
   #flushing: Set<Replica> | undefined;
@@ -63,7 +65,7 @@ export class LogFlusher {
     return this.#flushing !== undefined;
   }
 
-  /** Why the log takes no writes; `undefined`: it does. */
+  /** The reason why the log cannot be written, or `undefined` if it can. */
   get diskFull(): string | undefined {
     return this.#diskFull;
   }
@@ -73,7 +75,7 @@ export class LogFlusher {
     return this.#disk;
   }
 
-  /** The replica may have added to the log store. */
+  /** To be called after a replica may have added to the log store or queued writes. */
   advanced(replica: Replica): void {
     if (replica.hasUnflushed) this.#gathered.add(replica);
     if (replica.hasQueuedWrites) this.#waitingToPropose.add(replica);
@@ -95,7 +97,10 @@ export class LogFlusher {
     this.#tryFlush();
   }
 
-  /** The event loop was busy for this long, which must not count against the disk. */
+  /**
+   * Reports that the event loop was busy for `ms`. That time does not count toward the current sync's
+   * duration.
+   */
   wasBusy(ms: number): void {
     this.#disk.discount(ms);
   }
@@ -132,7 +137,10 @@ export class LogFlusher {
     );
   }
 
-  /** Whether the flush may keep the thread waiting: it is for groups of this node alone. */
+  /**
+   * Whether the flush may block the event loop: recent syncs were short, and its groups have no other
+   * members.
+   */
   #mayBlock(): boolean {
     if (this.#shortSyncs < SHORT_SYNCS_MIN || this.#flushing!.size === 0) return false;
     for (const replica of this.#flushing!) if (!replica.isOnlyMember) return false;
@@ -150,8 +158,8 @@ export class LogFlusher {
     this.#shortSyncs = nowMs - this.#beganMs < SHORT_SYNC_MS ? this.#shortSyncs + 1 : 0;
     const flushed = this.#flushing!;
     this.#flushing = undefined;
-    // First, so that the end of the turn comes before the peers' output is sent: the entries that are
-    // proposed then leave in one frame with the acknowledgements of these.
+    // Wake these replicas before `flushEnded` sends messages. That schedules their next proposals ahead of
+    // the write to the peers' sockets, so the new entries share one frame with the messages of this flush.
     for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
     for (const replica of flushed) replica.flushEnded(nowMs);

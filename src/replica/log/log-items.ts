@@ -48,7 +48,9 @@ export function writeHardState(writer: ByteWriter, group: GroupId, state: HardSt
   writer.append(name);
 }
 
-/** The group's entries up to `index`, of `compactedTerm`, are dropped. */
+/**
+ * Writes a compaction mark: the group's entries up to `index`, whose term is `compactedTerm`, are dropped.
+ */
 export function writeCompacted(
   writer: ByteWriter,
   group: GroupId,
@@ -58,21 +60,25 @@ export function writeCompacted(
   writePosition(writer, ITEM.compacted, group, index, compactedTerm);
 }
 
-/** Everything before this item is void for the group: its log begins anew behind `index`, of `lastTerm`. */
+/**
+ * Writes a restart mark: all earlier entries of the group are obsolete, and its log starts again after
+ * `index`, whose term is `lastTerm`.
+ */
 export function writeRestarted(writer: ByteWriter, group: GroupId, index: LogIndex, lastTerm: Term): void {
   writePosition(writer, ITEM.restarted, group, index, lastTerm);
 }
 
 /**
- * The group's replica was removed from this node. `floor`: the last position that a log of the group ever had
- * here. `cleared`: its data is deleted from the engine as well.
+ * Writes a mark that the group's replica was removed from this node. `floor` is the last position that the
+ * group's log ever had on this node. `cleared` says whether the replica's data is deleted from the engine
+ * too.
  */
 export function writeDropped(writer: ByteWriter, group: GroupId, floor: LogFloor, cleared: boolean): void {
   writePosition(writer, ITEM.dropped, group, floor.index, floor.term);
   writer.u8(cleared ? 1 : 0);
 }
 
-/** The beginning of an item about a position in the group's log. */
+/** Writes the fields that the marks share: item type, group, index and term. */
 function writePosition(writer: ByteWriter, item: number, group: GroupId, index: LogIndex, of: Term): void {
   writer.u8(item);
   writer.u16(group);
@@ -89,7 +95,7 @@ export interface ItemVisitor {
   restarted(group: GroupId, index: LogIndex, lastTerm: Term): void;
 }
 
-/** An entry without its data, which is at `offset` in the segment. */
+/** The description of an entry. The entry's data is at `offset` in the segment. */
 export interface StoredEntry {
   readonly term: Term;
   readonly kind: Entry["kind"];
@@ -98,7 +104,7 @@ export interface StoredEntry {
   readonly offset: number;
 }
 
-/** Reads the items of a valid record. `offset`: where its payload is in the segment. */
+/** Reads the items of a valid record. `offset` is the position of `payload` in the segment. */
 export function readItems(payload: Uint8Array, offset: number, visitor: ItemVisitor): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   let at = 0;

@@ -3,11 +3,11 @@
  *
  * A segment is a record log, as the engine's own logs are (`src/storage/log/record-format.ts`). One flush of
  * the log store writes one record, with the entries and hard states of all groups that had work. Each record
- * says up to which offset the segment was durable when it was written: that tells damage from an unfinished
- * write (`RecordReader`).
+ * also stores the offset up to which the segment was durable at that time. Recovery uses that offset to
+ * distinguish damage from an unfinished write (`RecordReader`).
  *
- * A segment's file may be longer than the segment, because it is allocated ahead and may have been another
- * segment's. So the header of the next segment says where this one ended.
+ * A segment's file may be longer than the segment, because files are preallocated, and the files of old
+ * segments are reused. So the header of the next segment says where this one ended.
  */
 
 import type { ByteWriter } from "../../../protocol/cbor.ts";
@@ -39,7 +39,7 @@ export interface Segment {
   end: number;
   /** Everything before this offset is on disk. */
   durable: number;
-  /** How many entries were written to it. */
+  /** The number of entries that were written to the segment. */
   entries: number;
 }
 
@@ -47,7 +47,7 @@ export function segmentName(number: number): string {
   return `${String(number).padStart(12, "0")}.log`;
 }
 
-/** The segment's number; `undefined`: `name` is no segment's. */
+/** Returns the number in a segment's file name, or `undefined` if `name` is not the name of a segment. */
 export function segmentNumber(name: string): number | undefined {
   return /^\d{12}\.log$/.test(name) ? Number(name.slice(0, 12)) : undefined;
 }
@@ -78,7 +78,10 @@ export function sealRecord(
   seal(writer.view(), 0, writer.length, FLUSH, end, durable, salt);
 }
 
-/** The header of segment `number`. `previousEnd`: where the segment before it ended; 0 for the first. */
+/**
+ * Encodes the header of segment `number`. `previousEnd` is the offset at which the previous segment ended, or
+ * 0 for the first segment.
+ */
 export function segmentHeader(number: number, previousEnd: number): Uint8Array {
   return encodeLogHeader(SEGMENT_MAGIC, number, previousEnd);
 }
@@ -107,13 +110,13 @@ export function visitRecords(reader: RecordReader, isLast: boolean, visit: () =>
 
 /**
  * Whether a crash interrupted the creation of the newest segment: its header or first record is missing, and
- * no later record says that they were durable. Nothing was acknowledged through such a segment.
+ * no later record says that they were durable. Nothing in an interrupted segment was ever acknowledged.
  */
 export function wasInterrupted(reader: RecordReader): boolean {
   return !reader.next() && reader.findWitness(0, 0) === undefined;
 }
 
-/** Where the segment before this one ended. */
+/** Returns the offset at which the previous segment ended, from the header of the reader's segment. */
 export function previousEnd(reader: RecordReader): number {
   if (reader.headerFault !== undefined)
     throw damaged(reader.path, 0, `${reader.headerFault}; the segment was complete once, so this is damage`);

@@ -2,8 +2,9 @@
  * The Raft log of a node on disk, for all its groups.
  *
  * All groups share one sequence of segment files, so one write and one fdatasync make the work of all of them
- * durable. `append` and its siblings add items to the record in memory, and `flush` writes that record and
- * syncs it. One flush runs at a time. What is added meanwhile goes out with the next.
+ * durable. Methods such as `append` and `compact` add items to the record in memory, and `flush` writes that
+ * record and syncs it. One flush runs at a time. Items that are added during a flush are written by the next
+ * flush.
  *
  * For example, groups 1 and 2 each append an entry in one turn of the event loop, and group 2 also votes.
  * `flush` writes one record with these three items. When its sync ends, the host tells both groups, which
@@ -13,11 +14,11 @@
  * another log, so `compact` may drop an entry only when the engine has its effects in durable tables. A
  * segment is deleted, or its file used again, when no group needs an entry in it.
  *
- * Which entries a group has, and where, is in memory (`group-log.ts`). The data of the newest entries is as
- * well (`entry-cache.ts`); older data is read from the files and checked.
+ * Each group's list of entries and their locations is in memory (`group-log.ts`), and so is the data of the
+ * newest entries (`entry-cache.ts`). Older data is read from the files and checked.
  *
- * A full disk loses nothing: the same record is tried again. Any other failed sync is final, and the node
- * must stop. Damage is found and reported, never repaired (`log-recovery.ts`).
+ * A full disk loses nothing: the same record is tried again. Any other failure is fatal, and the node must
+ * stop. Damage is found and reported, never repaired (`log-recovery.ts`).
  *
  * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it
  * knows nothing about what entries mean. `docs/internals/formats/raft-log.md` describes the files.
@@ -57,7 +58,7 @@ import {
 } from "./log-segment.ts";
 
 export interface LogStoreOptions {
-  /** A segment that has grown beyond this is closed, and the next one begun. */
+  /** Once a segment exceeds this size, the store begins the next segment. */
   readonly segmentBytes: number;
   /** Memory for the data of entries, including about 256 bytes per entry for the objects around it. */
   readonly cacheBytes: number;
@@ -74,8 +75,8 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
  */
 const SPARE_FROM = 1 / 32;
 /**
- * With room for only one spare, a new file of zeros would nearly always take that room before an old segment
- * could be reused. Writing those zeros doubles the bytes written.
+ * The store keeps two spares, so that there is room to reuse an old segment's file. A single spare would
+ * nearly always be a new file filled with zeros, and writing those zeros doubles the bytes written.
  */
 const SPARES_MAX = 2;
 
@@ -93,26 +94,23 @@ export class LogStore {
   readonly #heldDirectory: FileLock;
   readonly #cache: EntryCache;
   /**
-   * The record that grows in memory, and its entries. A slot's offset counts from the record's start until it
-   * is written.
+   * The record that collects items for the next flush, and the slots of its entries. Until the record is
+   * written, a slot's offset is relative to the start of the record.
    */
   #gathering = new ByteWriter();
   #gatheredSlots: EntrySlot[] = [];
   /**
-   * The record that is being flushed, or that a full disk has not taken yet. The two writers are swapped with
-   * each flush.
+   * The record that is being flushed, or that waits for a retry because the disk is full. It is swapped with
+   * `#gathering` with each flush.
    */
   #flushing = new ByteWriter();
   #flushingSlots: EntrySlot[] = [];
   /** Whether `#flushing` still has to be written. */
   #unwritten = false;
-  /** Segments before this one can be deleted once the record being flushed is durable. */
+  /** Segments with lower numbers can be deleted once the record being flushed is durable. */
   #droppableBelow = 0;
 
-  /**
-   * Opens the log in `directory`, or creates it. Throws `LogDamageError` if it holds what this node cannot
-   * have written.
-   */
+  /** Opens the log in `directory`, or creates it. Throws `LogDamageError` if the files are damaged. */
   static open(
     env: LogStoreEnv,
     directory: string,
@@ -149,7 +147,8 @@ export class LogStore {
     );
     this.#segments = segments;
     this.#noted = durableEnd;
-    // The last process may have ended between naming its newest segment and making the name durable.
+    // The previous process may have crashed after creating its newest segment, but before syncing the
+    // directory.
     this.#syncDirectory();
     if (segments.length === 0) this.#beginSegment(nextNumber, 0);
     try {
@@ -185,14 +184,17 @@ export class LogStore {
     return this.#segments.reduce((sum, segment) => sum + segment.end, 0);
   }
 
-  /** Ascending. A segment is deleted once no group has an entry in it or in an earlier one. */
+  /**
+   * The segments, oldest first. A segment is deleted once no group has an entry in it or in an earlier one.
+   */
   get segments(): readonly Segment[] {
     return this.#segments;
   }
 
   /**
-   * Appends entries, which replace the group's log from the first of them on, and a hard state. They can be
-   * read back at once and are durable after the next flush. The entries' data must never change.
+   * Appends entries and a hard state to a group's log. The entries replace any old entries from their first
+   * index on. They can be read back at once, and are durable after the next flush. Their data must never
+   * change.
    */
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[]): void {
     const log = this.group(group);
@@ -225,7 +227,7 @@ export class LogStore {
    * Writes what was added before the call, and makes it durable.
    *
    * Rejects with `ENOSPC` when the disk is full. Nothing is lost: the next call tries the same record again,
-   * without what was added since. Any other failure is final, above all a failed sync (`LogSyncError`): the
+   * without what was added since. Any other failure, such as a failed sync (`LogSyncError`), is fatal: the
    * caller must stop the node.
    */
   async flush(): Promise<void> {
@@ -282,7 +284,7 @@ export class LogStore {
     writeCompacted(this.#gathering, group, log.compacted.index, log.compacted.term);
   }
 
-  /** Drops all entries of a group: a snapshot up to `index`, of that `term`, replaces them. */
+  /** Drops all entries of a group, because a snapshot that ends at `index` and `term` replaces them. */
   restart(group: GroupId, index: LogIndex, term: Term): void {
     this.group(group).restart(index, term);
     writeRestarted(this.#gathering, group, index, term);
@@ -302,14 +304,16 @@ export class LogStore {
     writeHardState(this.#gathering, group, log.hardState);
   }
 
-  /** The data of a dropped replica is deleted: the group may have a new replica here. */
+  /**
+   * Records that the data of a dropped replica is deleted, so the group may have a new replica on this node.
+   */
   cleared(group: GroupId): void {
     const log = this.group(group);
     log.mustClear = false;
     writeDropped(this.#gathering, group, log.floor, true);
   }
 
-  /** The groups with entries here, or with data of a dropped replica, in order. */
+  /** The groups that have a log or the data of a dropped replica on this node, in ascending order. */
   get known(): readonly GroupId[] {
     const found = [...this.#groups].filter(([, log]) => log.lastIndex > 0 || log.mustClear);
     return found.map(([group]) => group).sort((a, b) => a - b);
@@ -318,7 +322,7 @@ export class LogStore {
   /**
    * Records outside of the log how far the log is durable. Recovery can then distinguish a damaged last
    * record, which may have been acknowledged, from a write that a crash has interrupted. To be called about
-   * once a second. A full disk is ignored; any other failure is final (`LogSyncError`).
+   * once a second. A full disk is ignored; any other failure is fatal (`LogSyncError`).
    */
   async noteEnd(): Promise<void> {
     try {
@@ -333,7 +337,8 @@ export class LogStore {
     try {
       this.#noted.noteNow(this.#durableEnd);
     } catch {
-      // The earlier note still holds, and this process writes nothing more.
+      // Ignore the failure: the end that was recorded earlier is still valid, and this process writes nothing
+      // more.
     }
     this.#noted.close();
     for (const segment of this.#segments) segment.file.close();
@@ -356,13 +361,14 @@ export class LogStore {
     this.#gatheredSlots = spareSlots;
     beginRecord(this.#gathering);
     this.#unwritten = true;
-    // Computed here because every compaction mark up to now is in this record or in earlier ones.
+    // Compute this now, when every compaction mark so far is in the record to flush or in an earlier one.
+    // Later marks will not be durable after this flush, so they must not free a segment yet.
     this.#droppableBelow = this.#oldestNeeded();
   }
 
   /**
-   * The segment for the next record: the newest one, or a new one if that is full or an allocated file is
-   * ready.
+   * Returns the segment for the next record. Begins a new segment if the newest one is full, or if the newest
+   * one is not preallocated and a preallocated file, which syncs faster, is ready.
    */
   #segmentToWrite(): Segment {
     const last = this.#segments.at(-1)!;
@@ -445,8 +451,8 @@ export class LogStore {
   }
 
   /**
-   * Deletes the segments that no group needed when the last flush began: now the compaction marks that say so
-   * are durable.
+   * Deletes the segments that no group needed when the last flush began. That flush has made the compaction
+   * marks for their entries durable.
    */
   #dropSegments(): void {
     while (this.#segments[0]!.number < this.#droppableBelow) {

@@ -2,10 +2,10 @@ import { INDEX_ZERO, type LogIndex, type Term } from "../../../protocol/ids.ts";
 import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 
-/** What one group added to a flush, and the messages that may leave once it is durable. */
+/** What one group added to a flush, and the messages that may be sent once that flush is durable. */
 export interface LogWrite {
   lastIndex: LogIndex;
-  /** `undefined`: the group added no entries. */
+  /** The term of the last added entry, or `undefined` if the group added no entries. */
   lastTerm: Term | undefined;
   readonly messages: GroupMessage[];
 }
@@ -26,7 +26,10 @@ export class LogWrites {
     return this.#flushing !== undefined;
   }
 
-  /** The log store took something to write. */
+  /**
+   * Records that the group has added to the log store. `entries` is empty if it added no entries, for example
+   * only a hard state.
+   */
   add(entries: readonly Entry[]): void {
     this.#gathered ??= { lastIndex: INDEX_ZERO, lastTerm: undefined, messages: [] };
     const last = entries.at(-1);
@@ -36,8 +39,8 @@ export class LogWrites {
   }
 
   /**
-   * Holds messages back until everything written so far is durable. Returns false if it is: they may leave at
-   * once.
+   * Holds messages back until everything that the group has written so far is durable. Returns `false` if
+   * everything is durable already, in which case the caller may send the messages at once.
    */
   hold(messages: readonly GroupMessage[]): boolean {
     const write = this.#gathered ?? this.#flushing;
@@ -45,14 +48,14 @@ export class LogWrites {
     return write !== undefined;
   }
 
-  /** The log store begins a flush, which includes everything gathered so far. */
+  /** To be called when the log store begins a flush, which includes everything gathered so far. */
   flushStarted(): void {
     assert(this.#flushing === undefined, "a flush of a group's log began before the last one ended");
     this.#flushing = this.#gathered;
     this.#gathered = undefined;
   }
 
-  /** The flush has ended: what it included is durable. */
+  /** To be called when the flush has ended. Returns the group's write that is now durable, if any. */
   flushEnded(): LogWrite | undefined {
     const write = this.#flushing;
     this.#flushing = undefined;

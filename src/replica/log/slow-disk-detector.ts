@@ -4,32 +4,32 @@ import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * One sync that takes this long makes the disk slow. So do syncs of a quarter of this, if most of the last
-   * ones were.
+   * The disk counts as slow if one sync takes this long. It also counts as slow if most recent syncs were
+   * sluggish, which means that they took at least a quarter of this time.
    */
   readonly slowSyncMs: number;
   /**
-   * The disk must be fast for this long before it counts as fast again. Doubles if the disk soon becomes slow
-   * again.
+   * A slow disk counts as fast again after this long without a sluggish sync. The time doubles if the disk
+   * soon becomes slow again.
    */
   readonly calmMs: number;
 }
 
-/** Looks at this many of the last syncs. */
+/** The number of recent syncs that the detector remembers. */
 const SYNCS_KEPT = 16;
-/** More sluggish syncs than this among them make the disk slow. */
+/** The disk counts as slow if more than this many of the recent syncs were sluggish (see `slowSyncMs`). */
 const SLUGGISH_MAX = 8;
-/** `calmMs` grows up to this many times. */
+/** The maximum factor by which `calmMs` grows. */
 const CALM_FACTOR_MAX = 64;
 /** The window of the latency figures, as in `RequestStats`. */
 const WINDOW_MS = 30_000;
 
 /**
- * Detects that this node's disk is too slow for a leader. All clients of a shard wait for its leader's log
- * syncs, while the followers with faster disks could do without them.
+ * Detects that this node's disk is too slow for a leader. All clients of a group wait for its leader's log
+ * syncs. If a node with a faster disk led the group, a majority could commit without the slow disk.
  *
- * The duration of a sync is limited to the node's ticks during it: a process that was suspended must not
- * blame its disk.
+ * A sync's duration is capped by the number of ticks that ran during the sync. A suspended process runs no
+ * ticks, so a suspension is not mistaken for a slow disk.
  */
 export class SlowDiskDetector {
   readonly #limits: SlowDiskLimits;
@@ -76,7 +76,7 @@ export class SlowDiskDetector {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
-    // Two more ticks, for the one in which the sync began and the one that is due.
+    // Add two ticks, for the partial tick intervals at the start and at the end of the sync.
     const seenMs = Math.min(tookMs, (this.#ticksUnderWay + 2) * this.#tickMs);
     const isSluggish = seenMs >= this.#limits.slowSyncMs / 4;
     if (isSluggish) this.#lastBadMs = nowMs;
@@ -84,12 +84,15 @@ export class SlowDiskDetector {
     this.#at = (this.#at + 1) % SYNCS_KEPT;
   }
 
-  /** Excludes from the current sync a time during which its end could not be noticed. */
+  /**
+   * Subtracts `ms` from the current sync's duration. During that time, the node was too busy to notice the
+   * end of the sync.
+   */
   discount(ms: number): void {
     if (this.#beganMs !== undefined) this.#beganMs += ms;
   }
 
-  /** The sync failed, which says nothing about its speed. */
+  /** Discards the current measurement, because a failed sync says nothing about the disk's speed. */
   syncFailed(): void {
     this.#beganMs = undefined;
   }
@@ -123,8 +126,9 @@ export class SlowDiskDetector {
   }
 
   /**
-   * A node that handed leadership over has little to sync, so its disk looks fast. If it is soon slow again,
-   * wait longer.
+   * Records that the disk has become slow. A node that has transferred its leaderships has little to sync, so
+   * its disk may only look fast. If the disk is slow again soon after it recovered, the next recovery must
+   * therefore wait twice as long.
    */
   #noteSpell(nowMs: number): void {
     this.spells++;

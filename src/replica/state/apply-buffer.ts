@@ -8,7 +8,7 @@ import { ResidentPages } from "./resident-pages.ts";
 export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
-/** What a resident page is expected to add to the memtable. */
+/** The estimated number of bytes that a resident page adds to the memtable when it is written back. */
 const PAGE_BYTES = 2048;
 
 /**
@@ -21,8 +21,8 @@ const PAGE_BYTES = 2048;
  */
 export class ApplyBuffer {
   /**
-   * For the values that an entry edits, and for the pages that a read decodes. The node does one of each at a
-   * time.
+   * Buffers for the values that a log entry edits, and for the pages that a read decodes. All groups can
+   * share them, because the node applies one entry and runs one read at a time.
    */
   readonly editBuffers = new BufferPool();
   readonly pageBuffers = new BufferPool();
@@ -47,8 +47,8 @@ export class ApplyBuffer {
 
   /**
    * The bytes that the engine must add to the size of its memtable when it decides whether to seal it.
-   * Without the absorbed edits, writes to a few pages would never cause a seal. The Raft log can be compacted
-   * only after a seal, so the log and its replay after a crash would grow without bound.
+   * Without `absorbedBytes`, repeated edits of a few resident pages would never cause a seal. The Raft log
+   * can be compacted only after a seal, so the log and its replay after a crash would grow without bound.
    */
   get heldBytes(): number {
     return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
@@ -65,8 +65,8 @@ export class ApplyBuffer {
   }
 
   /**
-   * Deletes the keys in [gte, lt). Unless `isOccupied`, it first checks whether there are any, which sorts
-   * the memtable.
+   * Deletes the keys in [gte, lt). An empty range gets no tombstone, but checking for that sorts the
+   * memtable. Pass `isOccupied` to skip the check if the range is known to have keys.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {
@@ -95,8 +95,8 @@ export class ApplyBuffer {
 
   /**
    * To be called before the memtable is sealed. The sealed memtable records each group's applied index, and a
-   * restart replays only later entries. So it must also contain the resident pages, or a crash would lose
-   * their edits.
+   * restart replays only later entries. So the memtable must also contain the resident pages, or a crash
+   * would lose their edits.
    */
   beforeSeal(): void {
     this.writeBack();

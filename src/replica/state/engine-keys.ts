@@ -10,8 +10,8 @@
  * | 01 shard(2) bank(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  * | 01 shard(2) bank(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
  *
- * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no
- * keyspace's prefix is a prefix of another one, and the common ones cost one byte.
+ * A keyspace id up to EF takes one byte, and 00 is the default keyspace. A higher id is written as F0 and
+ * four bytes. So no encoded id is a prefix of another, and the common ids cost one byte.
  */
 
 import { type GroupId, type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
@@ -23,7 +23,7 @@ import { copyBytes } from "../../lib/copy-bytes.ts";
 
 const META = 0;
 const DATA = 1;
-/** The length of kind, shard and bank. A snapshot holds what follows them. */
+/** The length of an engine key's prefix: kind, shard and bank. A snapshot stores keys without this prefix. */
 export const DATA_PREFIX_BYTES = 4;
 const SHORT_KEYSPACE_MAX = 0xef;
 const LONG_KEYSPACE = 0xf0;
@@ -35,11 +35,14 @@ const PAGE_NUMBER_BYTES = 6;
 const DEADLINE_BYTES = 7;
 const ENGINE_KEY_BYTES_MAX = PREFIX_BYTES_MAX + 1 + DEADLINE_BYTES + KEY_BYTES_MAX;
 
-/** The ranges in which a keyspace has engine keys, by the byte that precedes the keyspace. */
+/**
+ * A keyspace has three ranges of engine keys, called sections. Each maps to the byte that precedes the
+ * keyspace id in its keys. Values have no such byte.
+ */
 export const SECTIONS = { values: undefined, pages: 0xf1, expiry: 0xf4 } as const;
 export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 
-/** One of the two banks of a shard's space: one is active, the other receives snapshots. */
+/** One of a shard's two key ranges in the engine: one is active, the other receives snapshots. */
 export type Bank = 0 | 1;
 
 /**
@@ -89,7 +92,7 @@ export function partsOf(engineKey: Uint8Array): {
   return { keyspace: keyspaceId(number), key: engineKey.subarray(PREFIX_BYTES_MAX) };
 }
 
-/** The key is borrowed. */
+/** Splits the engine key of a row of the expiry index. The returned key is a view of `engineKey`. */
 export function parseExpiryRow(
   engineKey: Uint8Array,
   keyspace: KeyspaceId | undefined,
@@ -111,7 +114,7 @@ export function pageNumberOf(engineKey: Uint8Array): number {
   return readUint(engineKey, engineKey.length - PAGE_NUMBER_BYTES, PAGE_NUMBER_BYTES);
 }
 
-/** Views of the buffer are kept for keys up to this length. */
+/** `EngineKeys` creates a view of its buffer in advance for each key length up to this one. */
 const VIEWS_KEY_BYTES_MAX = 128;
 
 /**
@@ -122,7 +125,7 @@ export class EngineKeys {
   readonly #scratch = new Uint8Array(ENGINE_KEY_BYTES_MAX);
   /** The active bank of each shard. */
   readonly #banks = new Uint8Array(SHARDS_MAX);
-  /** Views of the buffer, by the length after the bank. */
+  /** Views of `#scratch`, indexed by the number of bytes after `DATA_PREFIX_BYTES`. */
   readonly #views: readonly Uint8Array[];
 
   constructor() {
@@ -161,8 +164,8 @@ export class EngineKeys {
   }
 
   /**
-   * The engine key in the given bank of `tail`, a keyspace and a key as a snapshot holds them. Valid until
-   * the next call.
+   * Returns the engine key of `tail` in the given bank. `tail` is an engine key without its prefix, as a
+   * snapshot stores it. The result is valid until the next call.
    */
   in(shard: ShardId, bank: number, tail: Uint8Array): Uint8Array {
     this.#scratch[1] = shard >> 8;
@@ -188,7 +191,7 @@ export class EngineKeys {
     section: Section = SECTIONS.values,
   ): readonly [gte: Uint8Array, lt: Uint8Array] {
     const gte = this.#scratch.slice(0, this.#begin(shard, keyspace, section));
-    // `prefixEnd` finds an end for every prefix that is not all FF, and this one never is.
+    // `prefixEnd` returns `undefined` only if all bytes are FF, and this prefix begins with 01.
     return [gte, prefixEnd(gte)!];
   }
 

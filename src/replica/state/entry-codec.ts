@@ -3,9 +3,9 @@
  * the event loop. So the cost of an entry (terms, indexes, log items, messages) is paid per entry, not per
  * command.
  *
- * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when
- * the entry was made. Sessions and deadlines are judged by that time, and replicas may compact their logs up
- * to the replicatedIndex.
+ * The header holds the leader's time, by which sessions and keys expire. It also holds `replicatedIndex`, an
+ * index that every member had in its log when the entry was made. Replicas may compact their logs up to that
+ * index.
  */
 
 import { type ByteWriter, CborReader } from "../../../protocol/cbor.ts";
@@ -27,7 +27,7 @@ const HEADER_BYTES = 16;
 /** An entry must fit into a frame between nodes, with the rest of its message. */
 const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 2 * 1024 * 1024;
 
-/** Longer entries hold no split. */
+/** The maximum size of an entry that holds a split. Longer entries need not be decoded to look for one. */
 export const SPLIT_ENTRY_BYTES_MAX = 32;
 
 /** The split that an entry of a data group holds, if any. */
@@ -50,7 +50,7 @@ export class EntryEncoder {
   readonly #buffers: BufferPool;
   /** Exists while the entry is not empty. */
   #writer: ByteWriter | undefined;
-  /** The feature level that the entry says it needs. */
+  /** The highest feature level that the entry's commands require so far. */
   #level = 1;
   #commands: LogCommand[] | undefined = [];
 
@@ -63,14 +63,17 @@ export class EntryEncoder {
   }
 
   /**
-   * The commands of the entry, so that the leader need not decode its own entry. `undefined`: one of them had
-   * borrowed bytes.
+   * The commands of the entry, kept so that the leader need not decode its own entry. It is `undefined` if a
+   * command refers to borrowed bytes, and so cannot be kept.
    */
   get commands(): readonly LogCommand[] | undefined {
     return this.#commands;
   }
 
-  /** Returns `false` if the entry would be too large. Then, and if it throws, the entry is unchanged. */
+  /**
+   * Adds a command. Returns `false` if the entry would become too large. If this returns `false` or throws,
+   * the entry is unchanged.
+   */
   add(request: LogCommand): boolean {
     const writer = this.#begun();
     const required = requirementOf(request);
@@ -107,7 +110,6 @@ export class EntryEncoder {
     return data;
   }
 
-  /** Empties the entry. */
   clear(): void {
     if (this.#writer === undefined) return;
     this.#buffers.giveBack(this.#writer);
@@ -127,15 +129,17 @@ export class EntryEncoder {
 
 /** Reads the data of a `commands` entry. Reusable. */
 export class EntryReader {
-  /** What runs on this node. Commands that it does not support are refused. */
+  /**
+   * The version of Flotilla that runs on this node. Commands that this version does not support are refused.
+   */
   readonly program: Program;
   readonly #reader = new CborReader(new Uint8Array(0));
   #data: Uint8Array = new Uint8Array(0);
   #decoded: readonly LogCommand[] | undefined;
   #position = 0;
   /**
-   * The leader's time, in milliseconds since the epoch. It may be earlier than that of the entry before, if
-   * another leader's clock is behind; `AppliedState` corrects that.
+   * The leader's time, in Unix milliseconds. It may be earlier than the previous entry's time if a new
+   * leader's clock is behind. `AppliedState` keeps log time from going back in that case.
    */
   timeMs = 0;
   /** Every member has the log up to this index. */
@@ -145,7 +149,7 @@ export class EntryReader {
     this.program = program;
   }
 
-  /** `decoded`: the commands in `data`, if the caller has them. */
+  /** Starts to read an entry. A caller that already has the entry's commands passes them as `decoded`. */
   open(data: Uint8Array, decoded?: readonly LogCommand[]): void {
     this.#decoded = decoded;
     this.#position = 0;
@@ -155,12 +159,18 @@ export class EntryReader {
     this.#reader.reset(data, HEADER_BYTES, data.length);
   }
 
-  /** Everything after the header, for the system group: its commands have their own encoding. */
+  /**
+   * Returns the bytes after the header. The system group uses this, because its commands have their own
+   * encoding.
+   */
   rest(): Uint8Array {
     return this.#data.subarray(HEADER_BYTES);
   }
 
-  /** The next command; `undefined` at the end. Its bytes may be views of the data. */
+  /**
+   * Returns the next command, or `undefined` at the end. The command's bytes may be views of the entry's
+   * data.
+   */
   next(): LogCommand | undefined {
     if (this.#decoded !== undefined) return this.#decoded[this.#position++];
     return this.#reader.remaining === 0 ? undefined : decodeLogCommand(this.#reader, this.program);

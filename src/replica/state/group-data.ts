@@ -31,13 +31,16 @@ import { type CountersDump, KeyCounters } from "./key-counters.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
-/** The revision of a group that has begun to log effects, and of the values that it had stored before. */
+/**
+ * A group's revision when it starts to log effects (feature level 3). Values stored before then also report
+ * this revision.
+ */
 export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
 /**
- * An edit of a resident page counts as this many bytes toward the next seal, besides its own. They stand for
- * the time that its replay after a crash would take.
+ * Each edit of a resident page counts its length plus this many bytes toward the next seal of the memtable.
+ * The extra bytes account for the time that replaying the edit would take after a crash.
  */
 const ABSORBED_BYTES = 128;
 
@@ -49,9 +52,9 @@ export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The positions (`positions.ts`) whose keys may have dependents: pages of collections, or rows of the
-   * expiry index. A write must remove the dependents of the value that it replaces. In other positions it
-   * need not even read that value.
+   * The keyspace shards (`keyspaceShardOf`) whose keys may have dependents: pages of collections, or rows of
+   * the expiry index. A write must remove the dependents of the value that it replaces. In other keyspace
+   * shards, a write need not even read the old value.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;
@@ -61,19 +64,19 @@ export class GroupData {
   readonly #buffer: ApplyBuffer;
   /** By engine key: the values that the current log entry has edited. */
   readonly #edited = new Map<string, EditedEntry>();
-  /** The result of `importKind`, until a mark may have changed. */
+  /** The cached result of `importKind`. It is reset whenever an import mark may have changed. */
   #importKind: ImportKind | undefined;
-  /** The revision of the last applied write; 0: the group has applied no record of feature level 3. */
+  /** The revision of the last applied write. It is 0 until the group applies a record of feature level 3. */
   revision = 0;
-  /** The latest deadline that any key or field was ever given; 0: none. */
+  /** The latest deadline that any key or field was ever given, or 0 if there was none. */
   latestDeadlineMs = 0;
   /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
   rewrittenBytes = 0;
-  /** Shared by the groups of a node. */
+  /** Records recent reads of keys, for eviction. All groups of a node share it. */
   reads: RecentReads | undefined;
   /**
-   * While it is set, a lookup of a key or a page does not wait for the disk. It throws the error that
-   * `missed` returns.
+   * While this is set, a lookup of a key or page that is not in memory throws the error that `missed`
+   * returns, instead of waiting for the disk.
    */
   onMiss: { missed(): Error } | undefined;
 
@@ -85,7 +88,7 @@ export class GroupData {
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
-    // A group of several shards never logs legacy commands, which name no shard.
+    // Legacy commands name no shard, so a group of several shards logs effects from the start.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
 
@@ -106,15 +109,17 @@ export class GroupData {
   }
 
   /**
-   * Whether an import has marked the group, and whether only it may write. It marks all shards alike, so the
-   * first one decides.
+   * Whether an import has marked the group, and if so, whether the group is read-only for other clients. An
+   * import marks all shards alike, so it is enough to check the first shard.
    */
   get importKind(): ImportKind {
     this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
     return this.#importKind;
   }
 
-  /** A snapshot has replaced the data, or the node has opened it. */
+  /**
+   * To be called after a snapshot has replaced the data, or after the node has opened the data at startup.
+   */
   restored(counters: CountersDump | undefined): void {
     // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
     this.writeBack();
@@ -137,7 +142,7 @@ export class GroupData {
     return this.watched(shard).isUnchanged(this.engineKey(shard, keyspace, key), exists, token);
   }
 
-  /** Gives up the shards from `at` on, and returns them. */
+  /** Removes the shards from `at` on, and returns a new `GroupData` for them. */
   splitOff(at: ShardId): GroupData {
     const { first, end } = this.#shards;
     const upper = new GroupData({ first: at, end }, this.#keys, this.#buffer, "");
@@ -150,7 +155,7 @@ export class GroupData {
     return upper;
   }
 
-  /** Deletes everything that the engine holds of the shards. */
+  /** Deletes all data of the group's shards from the engine. */
   deleteAll(): void {
     this.writeBack();
     this.#buffer.deleteRange(...spanOfShards(this.#shards));
@@ -162,7 +167,7 @@ export class GroupData {
     return this.#keys.of(shard, keyspace, key);
   }
 
-  /** Changes when a Raft snapshot replaces the data. */
+  /** The group's active bank. It changes when a Raft snapshot replaces the data. */
   get bank(): Bank {
     return this.#keys.bank(this.#shards.first);
   }
@@ -223,7 +228,10 @@ export class GroupData {
     return this.#lookUp(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
   }
 
-  /** A paused read, which has a snapshot, cannot start again. So it waits for the disk. */
+  /**
+   * A read with a snapshot has been paused and cannot restart, so it waits for the disk even if `onMiss` is
+   * set.
+   */
   #lookUp(engineKey: Uint8Array, snapshot: Snapshot | undefined): StoredEntry | undefined {
     const engine = this.#buffer.reader();
     if (this.onMiss === undefined || snapshot !== undefined) return engine.getEntry(engineKey, snapshot);
@@ -239,7 +247,7 @@ export class GroupData {
     return kind === "splice" || kind === "setDeadline" || kind === "editPage";
   }
 
-  /** Looks up what `apply` will for such a mutation. */
+  /** Looks up the value or page that `apply` will read for the mutation. See `readsFor`. */
   readFor(mutation: Mutation): Uint8Array | undefined {
     const { shard, keyspace } = mutation;
     if (!hasShard(this.#shards, shard)) return undefined;
@@ -247,7 +255,10 @@ export class GroupData {
     return "key" in mutation ? this.get(shard, keyspace, mutation.key)?.value : undefined;
   }
 
-  /** The pages of a collection from the number `first` on. Each is borrowed until the next one. */
+  /**
+   * Yields the pages of a collection from the page number `first` on. Each page is borrowed until the next is
+   * read.
+   */
   *pages(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -293,7 +304,7 @@ export class GroupData {
     return this.#buffer.reader().randomKey(...this.#keys.keyspaceSpan(shard, keyspace), random);
   }
 
-  /** The engine's entries in a section of a keyspace, after an engine key or from the start. */
+  /** Iterates over one section (`SECTIONS`) of a keyspace, from its start or after the engine key `after`. */
   iterateSection(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -307,12 +318,12 @@ export class GroupData {
       .iterate({ ...(after === undefined ? { gte } : { gt: after }), lt, deletedKeysMax });
   }
 
-  /** Records that a client has read the value of a key, if its keyspace evicts. */
+  /** Records that a client has read the value of a key, if the keyspace evicts keys when it is full. */
   touch(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): void {
     if (this.reads?.tracks(keyspace)) this.reads.record(shard, keyspace, key, this.revision);
   }
 
-  /** The revision at the last read or write of a key. `written`: the key's revision. */
+  /** Returns the group's revision at the last read or write of a key. `written` is the key's own revision. */
   lastUse(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, written: number): number {
     return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
@@ -395,8 +406,8 @@ export class GroupData {
   }
 
   /**
-   * Deletes every key of the keyspaces from `first` to `last`. Watched keys are not marked as changed: as
-   * with expiry, a watch token records that its key existed, and fails once the key is missing.
+   * Deletes every key of the keyspaces from `first` to `last`. Watched keys need not be marked as changed: a
+   * watch token records that its key existed, so a missing key already counts as changed.
    */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
@@ -433,7 +444,7 @@ export class GroupData {
     this.#buffer.delete(engineKey);
   }
 
-  /** Removes positions from `withDependents`, and returns them. */
+  /** Removes the matching keyspace shards from `withDependents`, and returns them. */
   #forget(matches: (keyspaceShard: number) => boolean): readonly number[] {
     const keyspaceShards = [...this.withDependents].filter(matches);
     for (const keyspaceShard of keyspaceShards) this.withDependents.delete(keyspaceShard);
@@ -478,7 +489,7 @@ export class GroupData {
     }
   }
 
-  /** Makes a page resident. */
+  /** Loads a page from the engine into the resident pages. */
   #load({ shard, keyspace, id, page }: Extract<PageMutation, { kind: "editPage" }>): EditedEntry {
     const value = this.getPage(shard, keyspace, id, page);
     const engineKey = this.#keys.ofPage(shard, keyspace, id, page);
@@ -491,7 +502,7 @@ export class GroupData {
     this.#buffer.delete(this.#keys.ofPage(shard, keyspace, id, page));
   }
 
-  /** Returns the engine key of a key that is being written. */
+  /** Marks a key as changed for WATCH, and returns its engine key. */
   #changing({ shard, keyspace, key }: KeyMutation): Uint8Array {
     const engineKey = this.engineKey(shard, keyspace, key);
     this.watched(shard).changed(engineKey);
@@ -532,7 +543,7 @@ export class GroupData {
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
     const deadline = firstDeadlineOfKey(keyDeadline, fields);
-    // Below feature level 3, the engine expires values by itself.
+    // At revision 0 (below feature level 3), there is no expiry index: the engine expires values by itself.
     if (indexed === deadline || this.revision === 0) return;
     this.withDependents.add(keyspaceShardOf(mutation.shard, mutation.keyspace));
     this.expiry.update(mutation, indexed, deadline);

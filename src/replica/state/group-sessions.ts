@@ -3,11 +3,11 @@ import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
 /**
- * The sessions of a group may weigh as much as those of this many shards, so that they fit into the head of a
- * snapshot.
+ * The total weight (`SessionTable.weight`) of a group's sessions is limited to this many times the limit of
+ * one shard, so that the sessions fit into the head of a snapshot.
  */
 const SHARD_LIMITS_PER_GROUP = 3;
-/** An eviction visits all sessions, so it frees this part of the limit at once. */
+/** An eviction has to visit all sessions, so it frees this fraction of the limit at once. */
 const EVICTED_PART = 1 / 8;
 
 /**
@@ -20,7 +20,7 @@ export class GroupSessions {
   readonly #tables: SessionTable[];
   #weight = 0;
 
-  /** `tables`: those of the shards from `first` on. */
+  /** `tables` has one table for each shard, starting with the shard `first`. */
   constructor(first: ShardId, tables: SessionTable[], limits: SessionLimits) {
     this.#first = first;
     this.#tables = tables;
@@ -60,7 +60,9 @@ export class GroupSessions {
     return this.#tables.map((table) => table.dump());
   }
 
-  /** Drops the tables that have no dump. */
+  /**
+   * Restores each shard's table. A dump from after a split has fewer tables, so the surplus ones are dropped.
+   */
   restore(dumps: readonly unknown[]): void {
     this.#tables.length = dumps.length;
     for (const [offset, dump] of dumps.entries()) this.#tables[offset]!.restore(dump);
@@ -72,7 +74,8 @@ export class GroupSessions {
   }
 
   /**
-   * Evicts the least recently used sessions if the group exceeds its limit. A single table enforces its own.
+   * Adds `weight` to the total, and evicts the least recently used sessions if the group exceeds its limit. A
+   * group with one shard relies on the limit that its table enforces.
    */
   #grow(weight: number): void {
     this.#weight += weight;

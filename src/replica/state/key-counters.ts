@@ -7,28 +7,29 @@ import { type CounterDump, KeyCounter } from "./key-counter.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 
 /**
- * A counter makes each write look up the value that it replaces. So it is dropped after this much log time
- * without a use.
+ * A temporary counter is dropped after this much log time without use, because a counter makes each write
+ * look up the value that it replaces.
  */
 export const UNUSED_MS_MAX = 10 * 60_000;
 
-/** For each position, its counter. */
+/** The stored counter of each keyspace shard. */
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
 /**
- * The counters that a replica has at present (`docs/internals/decisions/key-counts.md`). Those of keyspaces
- * with a size limit are kept for good, and are part of the group's stored state. The others are temporary.
+ * A replica's counters of keys (`docs/internals/decisions/key-counts.md`). The counters of keyspaces with a
+ * size limit are permanent ("kept"), and are part of the group's stored state. All other counters are
+ * temporary.
  */
 export class KeyCounters {
   /** Changes whenever a counter is removed or replaced. */
   version = 0;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
-  /** By position. */
+  /** By `keyspaceShardOf`. */
   readonly #counters = new Map<number, KeyCounter>();
   /**
-   * For the temporary ones: the log time of the first entry after their last use. The log time of an idle
-   * group is too old to date the use itself.
+   * For each temporary counter: the log time of the first entry after its last use, or `undefined` until that
+   * entry is applied. The log time at the use itself would be too old in an idle group.
    */
   readonly #usedAtMs = new Map<number, number | undefined>();
 
@@ -59,7 +60,7 @@ export class KeyCounters {
     return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
   }
 
-  /** Makes the kept counters of the positions that match temporary. */
+  /** Turns the permanent counters of the matching keyspace shards into temporary ones. */
   release(matches: (keyspaceShard: number) => boolean): void {
     for (const keyspaceShard of this.#counters.keys())
       if (this.#isKept(keyspaceShard) && matches(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
@@ -88,7 +89,7 @@ export class KeyCounters {
     }
   }
 
-  /** All keys of the positions that match were deleted. */
+  /** To be called after all keys of the matching keyspace shards were deleted. */
   emptied(matches: (keyspaceShard: number) => boolean): void {
     for (const keyspaceShard of [...this.#counters.keys()].filter(matches)) {
       const isKept = this.#isKept(keyspaceShard);
@@ -97,7 +98,7 @@ export class KeyCounters {
     }
   }
 
-  /** Gives the counters of the positions that match to `heir`. */
+  /** Moves the counters of the matching keyspace shards to `heir`. */
   move(matches: (keyspaceShard: number) => boolean, heir: KeyCounters): void {
     for (const [keyspaceShard, counter] of this.#counters) {
       if (!matches(keyspaceShard)) continue;

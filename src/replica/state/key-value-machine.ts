@@ -56,7 +56,7 @@ export interface MachineOptions {
   readonly effectsReader?: EffectsReader;
   readonly waiters?: WriteListener;
   readonly reads?: RecentReads;
-  /** Sends overdue heartbeats from within a large entry. */
+  /** Called regularly while a large entry is applied, to send heartbeats that are overdue. */
   readonly keepAlive?: () => void;
 }
 
@@ -70,11 +70,14 @@ export class KeyValueMachine implements StateMachine {
   readonly commits = new CommitRecords();
   /**
    * Whether the group has applied its part of a transaction across groups that version 0.3.0 would have
-   * refused (`isStrict` of the log command `commit`). The backup program of that version is refused from then
-   * on; see `OLD_BACKUP_PROGRAM`.
+   * refused (`isStrict` of the log command `commit`). If so, the group refuses backups by the program of
+   * version 0.3.0; see `OLD_BACKUP_PROGRAM`.
    */
   hadStrictBatch = false;
-  /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
+  /**
+   * The restore in progress, if any. During a restore, the group serves no clients, does not split, and keeps
+   * expired keys.
+   */
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
   #isPinned = false;
@@ -103,7 +106,7 @@ export class KeyValueMachine implements StateMachine {
 
   /**
    * Whether a client has used several shards of the group atomically. The cluster does not split a pinned
-   * group by itself, because such requests would become slower.
+   * group by itself, because requests that span the two halves would become slower.
    */
   get isPinned(): boolean {
     return this.#isPinned;
@@ -140,7 +143,8 @@ export class KeyValueMachine implements StateMachine {
       } else if (command.kind === "pin") {
         this.#isPinned = command.width === widthOf(data.shards);
       } else if (command.kind === "split") {
-        // The replica calls `splitOff`, because a split also concerns its log and its members.
+        // Nothing to do here. `Replica` calls `splitOff` itself, because a split also affects the group's log
+        // and members.
       } else if (command.kind === "restore") {
         this.#applyRestore(command);
       } else if (command.kind === "batchCommand") {
@@ -153,7 +157,8 @@ export class KeyValueMachine implements StateMachine {
           broken(
             `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
           );
-        // The command may write a key that expires without a mutation.
+        // Drop all key counters. A key that a legacy command writes can expire without a mutation, which a
+        // counter would miss.
         data.counters.restore();
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
@@ -166,14 +171,14 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * The command that tells this group about keyspaces dropped since its last such command; `undefined`: there
-   * are none.
+   * Returns the command that tells this group about newly dropped keyspaces, or `undefined` if the group
+   * knows of all drops.
    */
   keyspaceCommand(keyspaces: KeyspaceMetadata): KeepKeyspaces | undefined {
     return keyspaces.drops > this.gate.drops ? keepCommand(keyspaces) : undefined;
   }
 
-  /** Gives up the shards from `at` on, and returns their machine. */
+  /** Removes the shards from `at` on, and returns a new state machine for them. */
   splitOff(at: ShardId): KeyValueMachine {
     const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
@@ -204,8 +209,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Throws if the dump is invalid. That includes a snapshot from before a split that this replica has
-   * applied, because another replica on this node may now own the upper shards.
+   * Throws if the dump is invalid. A dump from before a split that this replica has already applied is
+   * invalid too, because another replica on this node may now own the shards that were split off.
    */
   checkDump(dump: unknown): void {
     const { sessions, keyspaces } = decodeDump(dump);
@@ -220,7 +225,10 @@ export class KeyValueMachine implements StateMachine {
     this.gate.checkDump(keyspaces);
   }
 
-  /** If the dump is from after a split, this deletes the upper shards. */
+  /**
+   * Loads a dump. If the dump is from after a split that this replica has not applied, this deletes the
+   * shards that were split off.
+   */
   restore(dump: unknown): void {
     const {
       sessions,

@@ -12,20 +12,20 @@ type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId
  * Refuses writes to dropped keyspaces. Another node may forward a write before it has heard of the drop, and
  * the data of that write would never be deleted.
  *
- * The shard's log tells it which keyspaces with numbers below `next` exist. It accepts writes to later ones:
- * the node that let the write in has more recent cluster metadata.
+ * The group's log tells the gate which keyspaces with ids below `next` exist. The gate accepts writes to all
+ * higher ids, because the node that admitted such a write has more recent cluster metadata.
  */
 export class KeyspaceGate {
   #drops = 0;
   #next = keyspaceId(1);
   #live: ReadonlySet<KeyspaceId> = new Set();
 
-  /** The number of drops that the shard knows of. */
+  /** The number of keyspace drops that the group knows of. */
   get drops(): number {
     return this.#drops;
   }
 
-  /** The error for a write to the keyspace; `undefined`: the write is accepted. */
+  /** Returns the error for a write to the keyspace, or `undefined` if the write is accepted. */
   validate(id: KeyspaceId | undefined): ErrorResponse | undefined {
     return id === undefined || id >= this.#next || this.#live.has(id) ? undefined : DROPPED;
   }

@@ -1,4 +1,6 @@
-/** A position is one keyspace in one shard, as a number that can be the key of a map. */
+/**
+ * A keyspace shard is one keyspace in one shard. These functions encode it as a number, for use as a map key.
+ */
 import { type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 

@@ -1,7 +1,7 @@
 import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer } from "../../data/buffer-pool.ts";
 import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 
-/** What a resident page takes, with its key. */
+/** The memory that a resident page takes, including its key. */
 const RESIDENT_PAGE_BYTES = BUFFER_BYTES + 512;
 const SLACK_FRAMES = 128;
 
@@ -25,8 +25,8 @@ class Frame implements BufferSource {
  * (`docs/internals/decisions/page-caches.md`). Apply edits them in place, so a page that is edited a thousand
  * times enters the memtable once.
  *
- * The engine's version of such a page is out of date. Reads of single pages look here first. Everything else
- * must call `writeBack` before it uses pages in the engine: a seal, a snapshot, an iterator, a range
+ * The engine's version of a resident page is out of date. Reads of single pages look here first. Everything
+ * else must call `writeBack` before it uses pages in the engine: a seal, a snapshot, an iterator, a range
  * deletion. A crash loses nothing, because the Raft log is the WAL.
  */
 export class ResidentPages {
@@ -53,7 +53,7 @@ export class ResidentPages {
     return frame.entry;
   }
 
-  /** Makes a page resident that is not. `engineKey` and `value` are borrowed. */
+  /** Adds a page, which must not be resident yet. `engineKey` and `value` are borrowed. */
   add(
     keyspaceShard: number,
     id: number,
@@ -88,9 +88,9 @@ export class ResidentPages {
   }
 
   /**
-   * Writes back the oldest pages beyond the limit, but gives those that were used again a second chance. Call
-   * it only between log entries. The limits of a transaction count each page once, so an entry must write it
-   * at most once.
+   * Evicts the oldest pages until the cache is within its limit. A page that was used again gets a second
+   * chance. Call this only between log entries: a transaction's size limit counts each edited page once, so
+   * applying an entry must not write a page to the engine repeatedly.
    */
   trim(): void {
     if (this.count <= this.#pagesMax) return;
@@ -123,14 +123,14 @@ export class ResidentPages {
   #free(frame: Frame): void {
     this.#frames.delete(hashOfPage(frame.keyspaceShard, frame.id, frame.page));
     frame.entry = undefined;
-    // The slack serves the pages that the next entries add before `trim`.
+    // Keep some frames beyond the limit, because entries add pages before `trim` evicts others.
     if (this.count + this.#spare.length < this.#pagesMax + SLACK_FRAMES) this.#spare.push(frame);
   }
 }
 
 /**
- * A 32-bit integer, which is the fastest key of a map. The pages of one collection never collide, and those
- * of two rarely.
+ * Hashes a page's identity to a 32-bit integer, the fastest kind of map key. Pages of one collection never
+ * collide, and pages of different collections rarely do.
  */
 export function hashOfPage(keyspaceShard: number, id: number, page: number): number {
   return (Math.imul(Math.imul(keyspaceShard, 0x85eb_ca6b) ^ id, 0x9e37_79b1) + page) | 0;

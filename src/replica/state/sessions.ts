@@ -46,9 +46,15 @@ export const SESSION_EXPIRED = errorResponse(
   "the session has expired: an earlier attempt of this write may or may not have been applied",
 );
 
-/** Longer values are kept in the engine. Like the limits above, this must be the same on all replicas. */
+/**
+ * Responses with longer values are stored in the engine, not in memory. This limit must be the same on all
+ * replicas, like the limits above.
+ */
 const INLINE_BYTES_MAX = 256;
-/** This many bytes of a value weigh as much as one short response: in memory, and in the engine. */
+/**
+ * How many bytes of a response's value count as one unit of weight: for a value in memory, and for a value in
+ * the engine.
+ */
 const INLINE_BYTES_PER_RESPONSE = 64;
 const STORED_BYTES_PER_RESPONSE = 16 * 1024;
 
@@ -105,8 +111,8 @@ export class SessionTable {
   }
 
   /**
-   * The response to a write that must not be executed: the remembered one, or `SESSION_EXPIRED`. `undefined`:
-   * the write is new.
+   * Returns `undefined` if the write is new and must be executed. Otherwise returns the remembered response,
+   * or `SESSION_EXPIRED` if that response is gone.
    */
   lookup({ session: id, sequence }: SessionStamp): WriteResponse | undefined {
     if (id === 0) return undefined;
@@ -177,8 +183,8 @@ export class SessionTable {
   }
 
   /**
-   * Drops the responses below `below`. The cost depends on the responses that exist, not on the number that a
-   * client sends.
+   * Drops the responses with sequence numbers below `below`. The cost is bounded by the number of stored
+   * responses, even if a client sends a huge `below`.
    */
   #acknowledge(session: Session, below: number): void {
     const from = session.acknowledgedBelow;

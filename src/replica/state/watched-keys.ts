@@ -5,8 +5,9 @@ const KEYS_MAX = 16_384;
 
 /**
  * Tracks which keys have changed since a client watched them, for Redis' WATCH. Revisions cannot do that,
- * because a key that was created and deleted again has none. The state is in memory and is not replicated: on
- * another node, or once its key is evicted, a token reports a change.
+ * because a key that was created and deleted again has no revision. The state is in memory and is not
+ * replicated. So a watch token reports a change if it is checked on another node, or if its key was evicted
+ * from this table.
  */
 export class WatchedKeys {
   /** No key of the shard was deleted after this revision. */
@@ -15,7 +16,8 @@ export class WatchedKeys {
   readonly #id: string;
   #counter = 0;
   /**
-   * By engine key: the value of the counter at the last change. The least recently watched key comes first.
+   * By engine key: the value of `#counter` at the key's last change. The least recently watched key comes
+   * first.
    */
   readonly #changedAt = new Map<string, number>();
 
@@ -34,7 +36,10 @@ export class WatchedKeys {
     return `${exists ? "+" : "-"}${++this.#counter} ${this.#id}`;
   }
 
-  /** `exists`: whether the key exists now. Expiry counts as a change. */
+  /**
+   * Whether the key is unchanged since `token` was issued. `exists` says whether the key exists now, so that
+   * expiry counts as a change.
+   */
   isUnchanged(engineKey: Uint8Array, exists: boolean, token: string): boolean {
     const [counter, id] = token.split(" ");
     if (id !== this.#id || (token.startsWith("+") && !exists)) return false;
@@ -48,7 +53,7 @@ export class WatchedKeys {
     if (this.#changedAt.has(name)) this.#changedAt.set(name, ++this.#counter);
   }
 
-  /** Invalidates all tokens, because the data was replaced by that of `revision`. */
+  /** Invalidates all tokens, because a snapshot at `revision` has replaced the data. */
   forget(revision: number): void {
     this.deletedAt = revision;
     this.#changedAt.clear();

@@ -4,10 +4,13 @@ import { SPLICE_BYTES } from "../../data/tree/page.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { MARK_KEYSPACE } from "../state/import-mark.ts";
 
-/** An upper bound of what a mutation of a page takes in the log, besides the page's bytes. */
+/** The maximum number of bytes that a page mutation takes in the log, not counting the page's contents. */
 const PAGE_MUTATION_BYTES = 32;
 
-/** Reduces each mutation of a key that a later one overwrites to its event. */
+/**
+ * Replaces each mutation that a later put or delete of the same key overwrites with a `notify`, which keeps
+ * only the event. For example, `put k 1, put k 2` becomes `notify k, put k 2`.
+ */
 export function compactMutations(mutations: readonly Mutation[]): readonly Mutation[] {
   const kept = [...mutations];
   /** By key: the index of its last put or delete. */
@@ -26,15 +29,15 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    // The last mutation replaces the row of the expiry index instead, unless a `clear` in between deletes
-    // that row.
+    // The dropped mutation would have removed the key's old row from the expiry index. The key's last
+    // mutation takes over that job, unless a `clear` between the two already deletes the row.
     if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }
   return kept;
 }
 
-/** What a mutation counts toward the size limit of a transaction. */
+/** The number of bytes that a mutation counts toward the size limit of a transaction. */
 export function loggedBytesOf(mutation: Mutation): number {
   switch (mutation.kind) {
     case "put":

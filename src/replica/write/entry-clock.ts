@@ -1,16 +1,16 @@
 import type { Clock } from "../../env/env.ts";
 
 /**
- * The time of a leader's next entry: the wall clock's, in milliseconds since the epoch, but never earlier
- * than an entry before it.
+ * Chooses the log time of a leader's next entry, in Unix milliseconds. That is the wall-clock time, but never
+ * earlier than the time of a previous entry.
  *
- * The log may be ahead of the wall clock, if that was set back or another leader's clock was fast. Then log
- * time goes on at half the speed of the monotonic clock until the wall clock has caught up.
- * `src/data/deadlines.ts` converts deadlines meanwhile, so that clients notice nothing.
+ * The log may be ahead of the wall clock, if the wall clock was set back or another leader's clock was fast.
+ * In that case, log time advances at half the speed of the monotonic clock until the wall clock has caught
+ * up. `src/data/deadlines.ts` converts deadlines meanwhile, so that clients notice nothing.
  */
 export class EntryClock {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;
-  /** Log time goes at half speed from `#fromMs` on, since the monotonic clock said `#seenAtMs`. */
+  /** The start of the half-speed period: its log time, and the monotonic clock's time at that moment. */
   #fromMs = 0;
   #seenAtMs = 0;
   /** The wall-clock time at the last call of `after`, in whole milliseconds. */
@@ -20,10 +20,7 @@ export class EntryClock {
     this.#clock = clock;
   }
 
-  /**
-   * `latestMs`: the latest time of any entry that this node knows. Returns the next time, which is not
-   * earlier.
-   */
+  /** Returns the time for the next entry. It is at least `latestMs`, the latest time of any known entry. */
   after(latestMs: number): number {
     const wallMs = Math.floor(this.#clock.wallMs());
     this.wallMs = wallMs;

@@ -83,14 +83,15 @@ export interface ExecutorDependencies {
 export interface EntryBuilder {
   /** Whether further writes must wait until pending ones are applied. */
   readonly isFull: boolean;
-  /** Starts an entry at the log time `nowMs`. `false`: pending entries must be applied first. */
+  /** Starts an entry at the log time `nowMs`. Returns `false` if pending entries must be applied first. */
   beginEntry(nowMs: number, wallMs: number): boolean;
   /**
-   * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may
-   * depend on pending writes, so it must not be sent before the entry is committed. `undefined`: the state
-   * machine will compute the response. `LOCKED`: the write has left no trace, and must be executed again
-   * after locks were released. `ON_DISK`, only with `mayMiss`: the same, after the fetches of
-   * `DiskReads.takeWait`. The call may start fetches for the rest of a pipeline even if it succeeds.
+   * Executes a write whose session is stored in the shard `home`. The response, even an error, may depend on
+   * pending writes, so it must not be sent before the entry is committed. Returns `undefined` if the state
+   * machine will compute the response. Two responses mean that the write was rolled back and must run again:
+   * `LOCKED`, after locks are released, and `ON_DISK` (only with `mayMiss`), after the disk reads of
+   * `DiskReads.takeWait` have finished. Even a successful write may start disk reads for the rest of its
+   * pipeline.
    */
   execute(
     home: ShardId,
@@ -100,8 +101,8 @@ export interface EntryBuilder {
     mayMiss?: boolean,
   ): WriteResponse | undefined;
   /**
-   * The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met
-   * obstacles.
+   * Ends the entry, which was proposed at `index`. Pass `undefined` if the entry was dropped, for example
+   * because all its writes must run again.
    */
   endEntry(index: LogIndex | undefined): void;
 }
@@ -109,12 +110,12 @@ export interface EntryBuilder {
 /** An entry that is being built, or is proposed and not yet applied. */
 interface PendingEntry {
   index: number;
-  /** The memory that its writes take. */
+  /** The memory that the entry's writes take. */
   bytes: number;
   completions: number;
 }
 
-/** Further writes wait while the pending ones take this much memory. */
+/** New writes wait while the executed but unapplied writes take this much memory. */
 export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 
 export class Executor implements EntryBuilder {
@@ -127,8 +128,8 @@ export class Executor implements EntryBuilder {
   #participant: Participant | undefined;
   #pendingBytes = 0;
   /**
-   * The mutations of the last logged write, until `#announce` has reported them to the blocked clients, such
-   * as those in BLPOP.
+   * The mutations of the last logged write. They are kept until `#announce` has reported them to blocked
+   * clients, such as a client that waits in BLPOP.
    */
   #unannounced: readonly Mutation[] | undefined;
   /** The revision of the last executed write. */
@@ -145,7 +146,7 @@ export class Executor implements EntryBuilder {
     return this.#pendingBytes >= PENDING_BYTES_MAX;
   }
 
-  /** Whether an entry is not applied yet. */
+  /** Whether any entry of this executor is not applied yet. */
   get hasPending(): boolean {
     return this.#entries.length > 0;
   }
@@ -218,7 +219,10 @@ export class Executor implements EntryBuilder {
     return response;
   }
 
-  /** The keyspace for whose eviction or pending writes the request must wait. */
+  /**
+   * Returns the request's keyspace if the request needs space and the keyspace has none left under its size
+   * limit. The request must then wait until keys are evicted or pending writes are applied.
+   */
   lackingRoomFor(request: GroupWrite): LimitedKeyspace | undefined {
     const { limits, runner } = this.#deps;
     if (isCrossGroupWrite(request) || request.kind === "openSession" || request.kind === "restoreData")
@@ -229,13 +233,17 @@ export class Executor implements EntryBuilder {
       : undefined;
   }
 
-  /** See `Participant.read`. `undefined`: the request needs an entry. */
+  /**
+   * Serves a read under locks that the coordinator already holds, without a log entry (`Participant.read`).
+   * Returns `undefined` if the request must go through the write queue instead.
+   */
   readLocked(request: LockKeys, logMs: number): WriteResponse | undefined {
     const takesLocks = request.needs.some(({ kind }) => kind !== "page" && kind !== "scan");
     try {
       if (takesLocks) return undefined;
       if (!this.#misses(request)) return this.#participant?.read(request, logMs);
-      // The request is parked once it has reached the queue.
+      // The data is not in memory. Discard this wait for the disk, because the write queue will park the
+      // request itself.
       this.#deps.machine.data.disk!.takeWait();
       return undefined;
     } catch (error) {
@@ -260,7 +268,7 @@ export class Executor implements EntryBuilder {
     return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
   }
 
-  /** Some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
+  /** Returns some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
   takeDueKeys(nowMs: number): readonly DueKeys[] {
     const { activeRestore, data } = this.#deps.machine;
     return activeRestore === undefined
@@ -301,8 +309,8 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * Adds the deletion of the victims to the current entry, except those that are in use. Returns the bytes
-   * that it frees; `undefined`: all are in use.
+   * Adds the deletion of the victims to the current entry. Skips keys that are locked or were used after they
+   * were chosen. Returns the number of bytes freed, or `undefined` if no key was deleted.
    */
   evict({ limited, victims }: Choice, encoder: EntryEncoder): number | undefined {
     const { data } = this.#deps.machine;
@@ -379,8 +387,8 @@ export class Executor implements EntryBuilder {
     this.#transaction.forgetCollections();
     const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
     this.#log(stamp, step.response, encoder, step.revision);
-    // During a restore, collections may lack pages. Announce a flush, which wakes the blocked clients now, so
-    // that the group refuses their repeated commands.
+    // During a restore, collections may lack pages. Announce a `clear` to wake all blocked clients now. They
+    // repeat their commands, which the group refuses during the restore.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(step.editedBytes);
@@ -389,7 +397,8 @@ export class Executor implements EntryBuilder {
 
   #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {
     const { machine, runner, log, limits } = this.#deps;
-    // A restore counts its mutations by the group's revision, which a commit would raise.
+    // A restore tracks its progress by the group's revision. A transaction across groups would raise that
+    // revision, so it is refused.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
@@ -405,8 +414,8 @@ export class Executor implements EntryBuilder {
       limits,
     });
     const entry = this.#openEntry(encoder);
-    // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release
-    // the locks without the transaction's mutations.
+    // Do not catch exceptions of `finish`: they must stop the node. Otherwise the entry might release the
+    // locks without writing the transaction's mutations.
     if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
     try {
       return this.#participant.lock(request, entry);
@@ -447,8 +456,8 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * The response to an earlier attempt of the same write, whether its entry is pending or applied (thesis
-   * §6.3).
+   * Returns the response to an earlier attempt of the same write, whether its entry is pending or applied
+   * (Raft thesis §6.3).
    */
   #remembered(stamp: SessionStamp): WriteResponse | undefined {
     if (stamp.session === 0) return undefined;
@@ -497,12 +506,14 @@ export class Executor implements EntryBuilder {
     const mutations = this.#unannounced;
     this.#unannounced = undefined;
     if (mutations === undefined) return;
-    // It is harmless to wake a client for a key that is locked.
+    // Ignore locks here, because it is harmless to wake a client for a locked key.
     this.#transaction.scope.respect(undefined);
     this.#deps.runner.waiters.executed(this.#transaction, mutations);
   }
 
-  /** Whether the coordinator needs data that is not in memory. Its fetch has then started. */
+  /**
+   * Whether the coordinator's request needs data that is not in memory. If so, this starts the disk reads.
+   */
   #misses({ needs }: LockKeys): boolean {
     const { data } = this.#deps.machine;
     prefetchNeeds(data, this.#overlay, needs);
@@ -542,7 +553,7 @@ export class Executor implements EntryBuilder {
   }
 }
 
-/** Whether a write has met an obstacle, and left no trace. */
+/** Whether the response means that the write was rolled back because of a lock or of data on disk. */
 export function mustRunAgain(response: unknown): boolean {
   return response === LOCKED || response === ON_DISK;
 }

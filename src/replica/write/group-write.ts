@@ -8,22 +8,22 @@ import type { Call, WriteRequest } from "../../../protocol/messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { type DataWrite, mayAddData } from "../../data/requests.ts";
 
-/** What the write queue of a group takes. */
+/** A request that a group's write queue accepts. */
 export type GroupWrite = WriteRequest | CrossGroupWrite;
 
 /**
- * The steps of a transaction across groups. They have no session, and the queue never refuses them, because
- * other writes wait for them.
+ * The requests that make up a transaction across groups. They have no session. The write queue accepts them
+ * even when it is full, because other writes wait for the transaction's locks.
  */
 export type CrossGroupWrite = LockKeys | FinishBatch | CoordinatorWrite;
 
-/** What the coordinator adds to the log of its own group. All of it goes into one entry. */
+/** The commands that the coordinator adds to the log of its own group. They all go into one entry. */
 export interface CoordinatorWrite {
   readonly kind: "coordinatorWrite";
   /** The write is refused in any other term. */
   readonly term: Term;
   readonly commands: readonly BatchCommand[];
-  /** Only with the command `commit`. */
+  /** Set only if `commands` includes a `commit`. */
   readonly commit?: {
     /** The entry gets at least this log time, and the group at least this revision. */
     readonly timeMs: number;
@@ -42,9 +42,9 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
 }
 
 /**
- * Whether a write passes the others during a pause (`WritePacer`). Other requests wait for a session and for
- * the end of a transaction across groups. The client of a blocking command may leave during the pause, and
- * would lose its element.
+ * Whether a write may run while `WritePacer` holds back other writes. Opening a session and ending a
+ * transaction across groups are urgent, because other requests wait for them. A blocking command such as
+ * BLPOP is urgent too: if its client disconnected during the delay, the popped element would be lost.
  */
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;
@@ -73,7 +73,7 @@ export function isCrossGroupWrite(write: { readonly kind: string }): write is Cr
   return kind === "lockKeys" || kind === "finishBatch" || kind === "coordinatorWrite";
 }
 
-/** The log time that the entry of a write must have at least. */
+/** The earliest log time that the write's entry may have. */
 export function earliestTimeOf(write: CrossGroupWrite): number {
   if (write.kind === "lockKeys") return 0;
   return write.kind === "finishBatch" ? write.commitMs : (write.commit?.timeMs ?? 0);

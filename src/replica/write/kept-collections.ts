@@ -5,22 +5,25 @@ import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "./overlay.ts";
 
-/** The bound of `KeptPages` leaves no room for a longer name. */
+/**
+ * Collections with longer keys are not kept, because the memory limit of `KeptPages` does not allow for them.
+ */
 const KEY_BYTES_MAX = 512;
 
 /**
  * The collections that a group's leader keeps decoded between commands
  * (`docs/internals/decisions/page-caches.md`).
  *
- * They hold the state after the pending writes, so only writes may see them. They are never the only copy:
- * each change is a mutation in the overlay too. So the leader can forget any collection at any time, and does
- * whenever something else than its `save` changes the key.
+ * Kept collections include the pending writes, so only writes may see them. They are never the only copy:
+ * each change is also a mutation in the overlay. So the leader can forget a collection at any time. It does
+ * so whenever the key is changed by anything other than the collection's own `save`.
  */
 export class KeptCollections {
   readonly #pages: KeptPages;
   readonly #names: Pick<Overlay, "nameOf">;
   /**
-   * By `keyspaceShardOf`, and by key. Created on demand, because most of a thousand groups may never need it.
+   * By `keyspaceShardOf`, and by key. Created on demand, because a node may have a thousand groups, most of
+   * which never keep a collection.
    */
   #collections: Map<number, Map<string, DecodedCollection>> | undefined;
 
@@ -29,7 +32,7 @@ export class KeptCollections {
     this.#names = names;
   }
 
-  /** The collection may have expired. */
+  /** Returns the key's kept collection, if any. The caller must check whether it has expired. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
     const found = this.#collections?.get(keyspaceShardOf(shard, keyspace))?.get(this.#names.nameOf(key));
     if (found === undefined || found.isEdited) return undefined;
@@ -38,7 +41,7 @@ export class KeptCollections {
   }
 
   keep(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, decoded: DecodedCollection): void {
-    // The eviction of its root removes a collection from this cache.
+    // When `KeptPages` evicts the root page, it also removes the collection from this cache.
     this.#pages.add(decoded.root, decoded);
     if (key.length > KEY_BYTES_MAX) return;
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
@@ -53,7 +56,10 @@ export class KeptCollections {
     byKey.set(decoded.name, decoded);
   }
 
-  /** Follows a mutation that no open collection has made. */
+  /**
+   * Drops or updates the kept collections that a mutation from outside affects, such as that of DEL or
+   * EXPIRE.
+   */
   changed(mutation: Mutation, revision: number): void {
     const byKey = this.#collections?.get(keyspaceShardOf(mutation.shard, mutation.keyspace));
     if (byKey === undefined || byKey.size === 0) return;
@@ -62,7 +68,8 @@ export class KeptCollections {
     else if (kind === "put" || kind === "delete" || kind === "splice")
       byKey.delete(this.#names.nameOf(mutation.key));
     else if (kind === "setDeadline") {
-      // Many programs renew the deadline with each write.
+      // Update the collection instead of dropping it, because many applications renew the deadline with each
+      // write.
       const decoded = byKey.get(this.#names.nameOf(mutation.key));
       if (decoded === undefined) return;
       decoded.deadline = mutation.deadline;

@@ -23,7 +23,8 @@ interface PendingKeyspace {
   /** The revision of a pending `clear`, which hides all applied keys. */
   clearedAt: number | undefined;
   /**
-   * The keys of `entries` in order, once a scan has needed them. May include keys that were discarded since.
+   * The sorted keys of `entries`, computed when a scan first needs them. May include keys that were discarded
+   * since.
    */
   sortedNames?: readonly string[] | undefined;
 }
@@ -37,8 +38,9 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  * yet applied. Commands read through the overlay, so writes to one key need not wait for each other's commit.
  * That is safe because an entry commits only after all earlier entries.
  *
- * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads,
- * so blind writes and kept collections never pay for them, and a rollback simply discards them.
+ * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads
+ * from it. So writes that read nothing, or read only kept collections, do not pay for the indexes. A rollback
+ * simply discards them.
  */
 export class Overlay {
   readonly #data: StoredKeys;
@@ -51,7 +53,7 @@ export class Overlay {
   /** How many mutations `#index` and `#pages` include. */
   #indexed = 0;
   #pagesIndexed = 0;
-  /** For edited values. They are reused whenever the index is emptied. */
+  /** Buffers for edited values. They are reused whenever the index is emptied. */
   readonly #buffers = new BufferPool();
   /** The revision of the last mutation that gave a key a deadline or pages. */
   #dependentsRevision = 0;
@@ -77,8 +79,8 @@ export class Overlay {
   }
 
   /**
-   * Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it
-   * must delete.
+   * Whether any key of the keyspace shard may have dependents: pages, or a row in the expiry index. A write
+   * that replaces a key must delete the key's dependents.
    */
   mayHaveDependents(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
     const { revision, withDependents } = this.#data;
@@ -122,7 +124,7 @@ export class Overlay {
     }
   }
 
-  /** The entry of a key, which may have expired. Borrowed until the next read. */
+  /** Returns the key's entry, which may have expired. The entry is borrowed until the next read. */
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
     const pending = this.#pendingIn(shard, keyspace);
     const entry = pending?.entries.get(this.nameOf(key));
@@ -130,12 +132,15 @@ export class Overlay {
     return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
   }
 
-  /** Borrowed until the next read. */
+  /** Returns a page of a collection. The bytes are borrowed until the next read. */
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
     return this.findPage(shard, keyspace, id, page) ?? missingPage(shard, id, page);
   }
 
-  /** May return a page that a pending write deletes. */
+  /**
+   * Like `getPage`, but returns `undefined` for a missing page. May return a page that a pending write
+   * deletes.
+   */
   findPage(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -151,7 +156,9 @@ export class Overlay {
     return this.#pages.find(shard, keyspace, id, page);
   }
 
-  /** Whether a pending mutation writes the key, or a pending `clear` may hide such a mutation. */
+  /**
+   * Whether a pending mutation may have changed the key. A pending `clear` counts as a change of every key.
+   */
   changes(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
     const pending = this.#pendingIn(shard, keyspace);
     return (
@@ -159,7 +166,7 @@ export class Overlay {
     );
   }
 
-  /** Merges a page of applied keys with the pending ones, at the log time `now`. */
+  /** Reads one page of a scan at the log time `now`, by merging the applied keys with the pending writes. */
   scan(shard: ShardId, keyspace: KeyspaceId | undefined, range: KeyRange, now: number): ScanPage {
     const pending = this.#pendingIn(shard, keyspace);
     const limit = Math.min(range.limit, PAGE_ENTRIES_MAX);
@@ -177,12 +184,15 @@ export class Overlay {
       if (merged.length > 0 || !page.more) {
         return { kind: "entries", entries: merged.slice(0, limit), more: page.more || merged.length > limit };
       }
-      // Pending writes delete every key of this page.
+      // Pending writes delete every key of this page, so continue with the next page.
       start = end!;
     }
   }
 
-  /** A command uses one key several times. Keys are never modified, so the same array has the same name. */
+  /**
+   * Returns the key as a string, for use in maps. The last result is cached, because a command uses one key
+   * several times. Keys are never modified, so comparing the arrays by identity is enough.
+   */
   nameOf(key: Uint8Array): string {
     if (key !== this.#lastKey) this.#lastName = nameOfBytes(key);
     this.#lastKey = key;
@@ -238,7 +248,10 @@ export class Overlay {
     } else entries.set(name, revision);
   }
 
-  /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
+  /**
+   * Returns copies of the first `limit` unexpired pending values in a range. The keys are sorted as strings,
+   * which gives the same order as their bytes.
+   */
   #liveEntries(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,

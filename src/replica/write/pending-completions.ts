@@ -10,7 +10,10 @@ import { SESSION_EXPIRED } from "../state/sessions.ts";
  */
 export class PendingCompletions {
   readonly #completions: Completion[] = [];
-  /** By `hashOf`. A new request almost always has a higher sequence number, and needs no search. */
+  /**
+   * A summary of each session, by `hashOf`. A new request almost always has a sequence number above
+   * `highestSequence`, so `lookup` rarely has to search `#completions`.
+   */
   readonly #sessions = new Map<number, { count: number; highestSequence: number }>();
 
   add(completion: Completion): void {
@@ -47,7 +50,10 @@ export class PendingCompletions {
   }
 }
 
-/** Sessions of different shards may have the same id. A collision only costs a search. */
+/**
+ * Includes the shard, because sessions of different shards may have the same id. A hash collision only causes
+ * an unnecessary search.
+ */
 function hashOf(shard: ShardId, session: number): number {
   return (session & 0xfffff) * SHARDS_MAX + shard;
 }

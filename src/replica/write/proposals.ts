@@ -11,11 +11,14 @@ export interface WaitingWrite {
   readonly requestId: number;
   readonly startedMs: number;
   /**
-   * Set if the limit of the queue does not apply: for a request of the coordinator, and for a write that has
-   * waited for a lock.
+   * Set if the write is exempt from the queue's length limit: it comes from the coordinator, or has waited
+   * for a lock.
    */
   readonly isExempt?: boolean;
-  /** What the client gets once the entry is applied; `undefined`: the state machine has yet to compute it. */
+  /**
+   * The response to send once the entry is applied. It is `undefined` while the state machine has yet to
+   * compute it.
+   */
   response: ClientResponse | undefined;
 }
 
@@ -25,7 +28,7 @@ export function countLimited(writes: readonly WaitingWrite[]): number {
 
 /**
  * The requests of one entry that this node proposed, in the order of their execution. An entry that deletes
- * expired keys has none.
+ * expired keys has no requests.
  */
 export class Proposal implements ResponseReceiver {
   readonly index: LogIndex;
@@ -80,14 +83,13 @@ export class Proposal implements ResponseReceiver {
     }
   }
 
-  /** Fails all requests with one error. */
   fail(response: ErrorResponse): void {
     this.#stats.errors += this.count;
     for (const { sink, requestId } of this.#writes) sink.reply(requestId, response);
   }
 }
 
-/** The proposals that are in the log and not applied, by index. */
+/** The proposals that are in the log but not applied yet, oldest first. */
 export class ProposalQueue {
   readonly #queue: Proposal[] = [];
 
@@ -109,7 +111,8 @@ export class ProposalQueue {
   }
 
   /**
-   * The proposal of an entry that is being applied; `undefined`: this node did not propose it.
+   * Removes and returns the proposal of the entry that is being applied. Returns `undefined` if this node did
+   * not propose the entry.
    *
    * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of
    * earlier terms were overwritten and will never be applied. They fail here. The queue may also hold newer
@@ -135,7 +138,7 @@ export class ProposalQueue {
     }
   }
 
-  /** Fails the proposals from before `startedBeforeMs` with `response`. They may still be applied. */
+  /** Fails the proposals that started before `startedBeforeMs`. Their entries may still be applied. */
   expire(startedBeforeMs: number, response: ErrorResponse): void {
     for (;;) {
       const first = this.#queue[0];

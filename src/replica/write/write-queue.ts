@@ -50,18 +50,19 @@ interface QueuedWrite extends WaitingWrite {
   /** A copy, because the forwarder reuses the object in the request. */
   readonly stamp: SessionStamp;
   readonly bytes: number;
-  /** Orders the queue when parked writes return to it. */
+  /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
   readonly arrival: number;
   missedRuns: number;
-  /** See `isUrgent`; `undefined` until a pause makes it matter. */
+  /** The cached result of `isUrgent`. It is computed only while `WritePacer` holds back writes. */
   isUrgent: boolean | undefined;
 }
 
 /**
- * Each entry carries the leader's time, and a group's log time is that of its last applied entry. These
- * constants limit how far the log time of an idle group may lag behind the leader's clock. If the group has
- * keys with deadlines, a stale read may find such a key for this long after its deadline. Otherwise the only
- * cost is that the engine keeps expired keys of other groups for longer.
+ * How far the log time of an idle group may lag behind the leader's clock before the leader logs an empty
+ * entry. `EXPIRY_LAG_MS` applies while keys wait to expire. The leader deletes most expired keys at the next
+ * tick, but keys from before feature level 3 are not in the expiry index, so a stale read may find them for
+ * `EXPIRY_LAG_MS` after their deadline. `IDLE_LAG_MS` applies otherwise. That lag only makes the engine keep
+ * the expired keys of other groups for longer.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -87,7 +88,7 @@ const LEADERSHIP_LOST = errorResponse(
  * The writes of a group that wait for a response: first in a queue, then in the log until their entry is
  * applied.
  *
- * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a
+ * Writes are executed (`executor.ts`) and proposed together, and only while Raft accepts proposals. So a
  * write that is refused or times out in the queue leaves nothing to roll back. A write that meets a lock
  * leaves the queue, and returns to its front when locks are released. A write that needs data from the disk
  * leaves it too, and returns to the place of its arrival.
@@ -102,8 +103,9 @@ export class WriteQueue {
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
   /**
-   * How many of the queued writes are in the entry that is being built. A write may wake a blocked client,
-   * which then adds another.
+   * How many of the queued writes are in the entry that is being built. `add` must insert after them. It can
+   * run while an entry is being built, because a write may wake a blocked client, which then queues its own
+   * write.
    */
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
@@ -114,17 +116,19 @@ export class WriteQueue {
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /**
-   * No write is executed before this entry is applied. Writes read through the overlay (`overlay.ts`), which
-   * holds only the effects that this leader's executor has produced, so they would miss the effects of this
-   * entry.
+   * No write is executed until the entry at this index is applied. The executor did not produce that entry,
+   * so the overlay (`overlay.ts`) lacks its effects, and a write would not see them.
    */
   #barrier: LogIndex = INDEX_ZERO;
-  /** The last entry of this term that deletes expired keys. */
+  /** The index of this term's last entry that deletes expired keys. */
   #expiryIndex: LogIndex = INDEX_ZERO;
   #isBlocked = false;
   /** The latest time that this node gave to an entry. */
   #proposedTimeMs = 0;
-  /** Every member has the log up to this index. The next entry tells all of them. */
+  /**
+   * Every member has the log up to this index. The header of the next entry passes the index on to the
+   * followers.
+   */
   replicatedIndex: LogIndex = INDEX_ZERO;
 
   /** `wake` is called when data has arrived from the disk. */
@@ -139,7 +143,7 @@ export class WriteQueue {
     this.#clock = new EntryClock(deps.clock);
   }
 
-  /** The time that a new entry would get, in milliseconds since the epoch. */
+  /** The time that a new entry would get, in Unix milliseconds. */
   get timeMs(): number {
     return this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
   }
@@ -150,8 +154,9 @@ export class WriteQueue {
   }
 
   /**
-   * To be called about once a second, on followers too. If the log is ahead of the wall clock, the next
-   * leader then knows how far log time has advanced since the last entry.
+   * To be called about once a second, on followers too. While the log is ahead of the wall clock, log time
+   * advances at half speed (`EntryClock`). Followers track that advance, so that a new leader can continue
+   * from it.
    */
   followLogTime(): void {
     this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
@@ -239,8 +244,8 @@ export class WriteQueue {
   }
 
   /**
-   * Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node does not
-   * lead or is handing over.
+   * Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node is not
+   * the leader or is transferring leadership.
    */
   propose(): void {
     if (!this.#core.acceptsProposals) {
@@ -269,8 +274,8 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes the deletion of some expired keys, unless the previous one is still pending. Returns `true` if
-   * it should be called again before the next tick.
+   * Proposes an entry that deletes some expired keys, unless the previous entry of that kind is still
+   * pending. Returns `true` if the caller should call again before the next tick.
    */
   proposeExpiry(): boolean {
     if (!this.#core.acceptsProposals) return false;
@@ -300,7 +305,9 @@ export class WriteQueue {
     return this.#state.index >= this.#barrier && !this.#deps.executor!.isFull && this.#eviction.isDue;
   }
 
-  /** Does a step towards the next eviction, and proposes it once its keys are chosen. */
+  /**
+   * Continues to choose keys for the next eviction, and proposes their deletion once the choice is complete.
+   */
   proposeEviction(): void {
     const choice = this.#eviction!.next();
     if (choice === undefined) return;
@@ -323,8 +330,9 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes an entry with one command, or with none if only its header matters. Bytes are a command of the
-   * system group. Returns the entry's index; `undefined`: this node does not lead or is handing over.
+   * Proposes an entry with one command, or an empty entry if only the header matters. A `Uint8Array` is an
+   * encoded command of the system group. Returns the entry's index, or `undefined` if this node is not the
+   * leader or is transferring leadership.
    */
   proposeAlone(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     if (!this.#core.acceptsProposals) return undefined;
@@ -338,8 +346,8 @@ export class WriteQueue {
   }
 
   /**
-   * After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them
-   * if there is none.
+   * After a split, moves the queued writes of the shards from `at` on to `child`, the queue of the new group.
+   * Without a `child`, refuses those writes.
    */
   splitOff(at: ShardId, child: WriteQueue | undefined): void {
     this.#resumeLocked(0);
@@ -378,14 +386,17 @@ export class WriteQueue {
     this.#eviction?.applied(this.#state.index);
   }
 
-  /** Fails the writes that arrived before `startedBeforeMs`. Those in the log may still be applied. */
+  /**
+   * Fails the writes that arrived before `startedBeforeMs`. Writes that are already in the log may still be
+   * applied.
+   */
   expire(startedBeforeMs: number): void {
     if (this.waitingForLocks > 0) {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
-    // The writes behind a parked one fail with it. A client repeats a refused write, and its next write of
-    // that key would come first.
+    // When a parked write times out, the writes that wait behind it fail too. Otherwise a client's later
+    // write of the same key could run before the client's retry of the failed write.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     let count = 0;
@@ -407,8 +418,8 @@ export class WriteQueue {
 
   /**
    * Discards the pending writes when this node gains or loses the leadership. A new leader's log may hold
-   * unapplied entries of earlier leaders, and ends with the `noop` of its own term. That entry becomes the
-   * barrier, so that writes see all earlier ones.
+   * unapplied entries of earlier leaders, and ends with the `noop` of its own term. The `noop` becomes the
+   * barrier, so that new writes see the effects of all earlier entries.
    */
   #followTerm(): void {
     const term = this.#core.role === "leader" ? this.#core.term : undefined;
@@ -423,8 +434,8 @@ export class WriteQueue {
   }
 
   /**
-   * `legacy` logs commands in the format of earlier versions. The queue chooses it only while `executor` has
-   * no unapplied entry.
+   * Chooses the builder of the next entry. `legacy` logs commands in the format of earlier versions, and is
+   * chosen only while `executor` has no unapplied entry.
    */
   #nextExecutor(): EntryBuilder {
     const { executor, legacy } = this.#deps;
@@ -432,7 +443,7 @@ export class WriteQueue {
     return !executor.hasPending && legacy?.takes(this.#queue) ? legacy : executor;
   }
 
-  /** Executes the writes of one entry. Returns their number. */
+  /** Executes queued writes for one entry. Returns how many writes it has processed. */
   #execute(executor: EntryBuilder): number {
     const { limits } = this.#deps;
     let count = 0;
@@ -483,8 +494,8 @@ export class WriteQueue {
   }
 
   /**
-   * Puts the writes that wait for locks back into the queue. They get their turn before the coordinator's
-   * next lock.
+   * Inserts the writes that wait for locks into the queue at `position`. So they run before any later request
+   * of the coordinator can lock their keys again.
    */
   #resumeLocked(position: number): void {
     const writes = this.#locked?.resume() ?? [];
@@ -493,7 +504,9 @@ export class WriteQueue {
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
-  /** The next write to execute. During a pause, it moves the urgent writes to the front. */
+  /**
+   * Returns the next write to execute. While `WritePacer` holds back writes, urgent writes move to the front.
+   */
   #first(): QueuedWrite | undefined {
     if (this.#deps.pacer?.isHolding) {
       for (const write of this.#queue) write.isUrgent ??= isUrgent(write.request);

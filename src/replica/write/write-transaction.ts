@@ -35,19 +35,19 @@ import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
-/** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
+/** A pipeline is cut short once its log record, or the values that it edits, reach these sizes. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /**
- * Limits the pages that one transaction edits or copies, because each replica rewrites them all without
- * yielding to the event loop.
+ * Limits the bytes of the pages that one transaction edits or copies, because each replica rewrites all those
+ * pages without yielding to the event loop.
  */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
 const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
 const DELETED = "del";
 const ANY_ID = -1;
-/** The earliest deadline, which commands give a key in order to delete it. */
+/** The earliest possible deadline. Commands give a key this deadline in order to delete it. */
 const FIRST_DEADLINE = 1;
 const NO_BYTES = new Uint8Array(0);
 
@@ -58,8 +58,8 @@ const NO_BYTES = new Uint8Array(0);
  *
  * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values,
  * which every replica rewrites. For example, an APPEND of one byte to a large value logs little, but rewrites
- * the whole value. A key that is written several times counts with one value. Edited and copied pages have a
- * limit of their own.
+ * the whole value. A key that is written several times counts only once. Edited and copied pages have a limit
+ * of their own.
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
@@ -73,7 +73,10 @@ export class WriteTransaction implements Transaction {
   onRefusal: (() => void) | undefined;
   /** To be set after `begin` if the keyspace has a size limit. See `lacksRoom`. */
   roomBytes = Number.POSITIVE_INFINITY;
-  /** To be set after `begin`. A step may then write only after it has changed an import mark. */
+  /**
+   * To be set after `begin` if an import has made the group read-only. A step may then write only after it
+   * has changed an import mark, which identifies the step as part of the import.
+   */
   isReadOnlyCopy = false;
   #hasChangedMark = false;
   readonly #data: StoredKeys;
@@ -85,7 +88,7 @@ export class WriteTransaction implements Transaction {
   #revision = 0;
   #newIds = 0;
   #bytesMax = 0;
-  /** The positions of the first mutation and of the savepoint in the overlay. */
+  /** The positions in the overlay of the transaction's first mutation and of its savepoint. */
   #start = 0;
   #savepoint = 0;
   /**
@@ -126,7 +129,7 @@ export class WriteTransaction implements Transaction {
     revision: number,
     layout: KeyLayout,
   ): void {
-    // The frame size limits the other requests.
+    // Only calls and transactions need a size limit. The maximum frame size already bounds other writes.
     const isLimited = kind === "call" || kind === "transaction";
     const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
     this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
@@ -186,12 +189,14 @@ export class WriteTransaction implements Transaction {
     return shards.size === 0 ? undefined : { revision: this.finalRevision, shards: [...shards] };
   }
 
-  /** The length of the values and pages that the overlay may copy for this transaction. */
+  /**
+   * The total bytes of the values and pages that this transaction edits. The overlay may hold copies of them.
+   */
   get editedBytes(): number {
     return this.#savedEditedBytes + this.#editedBytes + this.#pageBytes;
   }
 
-  /** About the most bytes by which the transaction makes its keyspace grow. */
+  /** An approximate upper bound on the bytes that the transaction adds to its keyspace. */
   get addedBytes(): number {
     return this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes + this.editedBytes;
   }
@@ -295,8 +300,8 @@ export class WriteTransaction implements Transaction {
     // Start from an empty value. The key may be stored but expired, and replicas apply a splice without
     // checking deadlines.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value from before feature level 3 is not in the expiry index. This write gives it a revision, so it
-    // must enter the index now.
+    // A value from before feature level 3 is not in the expiry index. After this write it counts as a new
+    // value, which is assumed to be in the index, so add it now.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -316,8 +321,9 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Deletes a key of the expiry index or its expired fields, unless a pending write has changed it. Returns
-   * whether expired fields are left, because the budget is spent.
+   * Deletes a key that the expiry index reports as due, or only the expired fields of a hash. Does nothing if
+   * a pending write has deleted the key or extended its deadline. Returns `true` if expired fields remain
+   * because `budget` is spent.
    */
   removeExpired(key: Uint8Array, budget: RemovalBudget): boolean {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
@@ -364,7 +370,8 @@ export class WriteTransaction implements Transaction {
 
   clear(shard: ShardId): void {
     this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
-    // The coordinator leaves this to the participants, because it would have to fetch the marks.
+    // In a transaction across groups, each participant ends the import itself. The coordinator would first
+    // have to fetch the import marks.
     if (this.keyspace === undefined && this.scope.isOneGroup) this.endImport(shard);
   }
 
@@ -378,8 +385,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Deletes the import mark of a shard that a client has flushed, so that the import cannot continue on
-   * missing data.
+   * Deletes the import mark of a shard that a client has emptied, as with FLUSHDB, so that the import cannot
+   * continue on missing data.
    */
   endImport(shard: ShardId): void {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
@@ -421,8 +428,8 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
-    // Kept collections are edited in place and cannot undo that, so drop them. Later commands decode them
-    // again.
+    // Kept collections are edited in place and cannot be rolled back, so drop them. Later commands decode
+    // them again.
     if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
     this.#writtenPages = undefined;
@@ -434,7 +441,9 @@ export class WriteTransaction implements Transaction {
     if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) this.#compact();
   }
 
-  /** Adds a mutation as it is, without any check. */
+  /**
+   * Adds a mutation unchanged. Unlike `put` and `delete`, this does not clean up after the key's old value.
+   */
   add(mutation: Mutation): void {
     this.#kept.changed(mutation, this.#revision);
     this.#log(mutation);
@@ -461,13 +470,14 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Prepares the replacement of a key: deletes its pages unless they have the id `keptId`, and reports its
-   * expiry if that is overdue. Returns the deadline under which the expiry index lists the key.
+   * Prepares to overwrite or delete a key. Deletes the old value's pages, unless they belong to the
+   * collection `keptId`. If the old value has expired, adds the event for its expiry. Returns the deadline
+   * under which the expiry index lists the key, or 0.
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
-    // A counter of keys looks the old value up when the entry is applied. A miss would then delay the whole
-    // group, and not only this write.
+    // A key counter reads the old value when the entry is applied, and a disk read at that point would delay
+    // the whole group. So read the value now, when only this write has to wait.
     const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
     if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
@@ -501,11 +511,14 @@ export class WriteTransaction implements Transaction {
     );
   }
 
-  /** Like `add`, for the mutations of an open collection, which already holds their result. */
+  /**
+   * Like `add`, but leaves the kept collections alone. A collection uses this for its own mutations, whose
+   * result it already holds.
+   */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
-    // This comes after the mutation, because only then does the rollback drop the collection that was edited
-    // in place.
+    // Check only after adding the mutation. `rollBack` drops the collections that were edited in place only
+    // if there is a mutation to undo.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
     // Compact only at twice the limit, or a transaction near the limit would compact after every write.
@@ -542,8 +555,8 @@ export class WriteTransaction implements Transaction {
 }
 
 /**
- * The deadline under which the expiry index lists the key; 0: none. A value from before feature level 3 is
- * not in the index.
+ * Returns the deadline under which the expiry index lists the key, or 0 if the key is not listed. A value
+ * from before feature level 3 is never listed.
  */
 function indexedDeadlineOf(entry: KeyEntry): number {
   return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;
