@@ -7,49 +7,52 @@ export interface ClusterClockDependencies {
   readonly log: Pick<Log, "info" | "warn">;
   /** The other nodes. */
   readonly others: { readonly size: number; has(node: NodeId): boolean };
-  /** Pings all connected nodes now. Each answer comes to `answered`. */
+  /** Pings all connected nodes now. Each response is passed to `ClusterClock.answered`. */
   readonly ask: () => void;
 }
 
-/** A wall clock that differs from the cluster's time by less is trusted. Larger changes of it are jumps. */
+/**
+ * A wall clock is trusted if it is within this distance of the cluster's time. A larger sudden change of the
+ * wall clock counts as a jump.
+ */
 export const TRUSTED_MS = 500;
-/** An answer that took longer says too little about the time. */
+/** A ping with a longer round trip is ignored, because its measurement is too imprecise. */
 const ROUND_TRIP_MS_MAX = 2 * TRUSTED_MS;
-/** How long writes wait at most for the time of another node. */
+/** The maximum time for which writes wait until another node confirms the time. */
 const UNSETTLED_MS_MAX = 1_000;
 
 /**
  * The time that a majority of the nodes agrees on: the median of their wall clocks. One wrong clock among
- * three does not change it. Between measurements it goes on with this machine's monotonic clock, so a jump of
- * its wall clock does not change it either.
+ * three does not change it. Between measurements the agreed time advances with this machine's monotonic
+ * clock, so a jump of the local wall clock does not change it either.
  *
- * Each answer to a ping has the wall clock of its sender. It is off by half of the round trip at most
- * (Cristian's algorithm). While this node's own clock is close to the median, that is used instead, since it
- * is more precise.
+ * Each response to a ping carries the wall clock of its sender, with an error of at most half the round trip
+ * (Cristian's algorithm). While this node's own clock is close to the median, the node uses its own clock,
+ * which is more precise.
  *
- * If the two clocks of this machine disagree, its wall clock was set or the machine was suspended. Only
- * another node can tell which one it was. That node's clock may be the wrong one, so `isSettled` is false
- * until two clocks agree.
+ * If the wall clock jumps relative to the monotonic clock, either it was set or the machine was suspended.
+ * Only another node can tell these cases apart. That node's clock may be the wrong one, so `isSettled` is
+ * false until two clocks agree.
  *
- * Between two clocks, the earlier time of this class decides; without one, the earlier clock does, because
- * log time can catch up but not go back. A node without others can only report jumps.
+ * With an even number of clocks, the previously agreed time breaks the tie. If there is none, the earliest
+ * clock does, because log time can catch up but not go back. A single node can only report jumps.
  */
 export class ClusterClock implements Clock {
   readonly #deps: ClusterClockDependencies;
   /** By node: its wall clock minus the monotonic clock of this machine. Measured since the last jump. */
   readonly #offsetsMs = new Map<NodeId, number>();
-  /** The same for this node's wall clock, when it was last looked at. */
+  /** This node's wall clock minus its monotonic clock, at the last `check`. */
   #ownOffsetMs: number;
-  /** The same for the time that the nodes agree on; `undefined`: no other clock is known. */
+  /** The agreed time minus this machine's monotonic clock, or `undefined` if no other clock is known. */
   #agreedOffsetMs: number | undefined;
-  /** When the clocks of this machine last became doubtful. Older measurements do not count. */
+  /** The monotonic time of the start or of the last jump. Pings that were sent earlier are ignored. */
   #doubtedMs: number;
-  /** The agreed time when the clocks of this machine became doubtful. */
+  /** The value of `#agreedOffsetMs` before the last jump. */
   #formerOffsetMs: number | undefined;
-  /** Whether two clocks agree on the time since then. */
+  /** Whether two clocks have agreed on the time since the start or the last jump. */
   #isConfirmed = false;
   #jumps = 0;
-  /** Whether the log says that this node's clock is wrong. */
+  /** Whether the last message in the node's log output says that its clock is wrong. */
   #isReported = false;
 
   constructor(deps: ClusterClockDependencies) {
@@ -58,7 +61,7 @@ export class ClusterClock implements Clock {
     this.#ownOffsetMs = deps.clock.wallMs() - this.#doubtedMs;
   }
 
-  /** The node begins to connect to the others. */
+  /** To be called when the node begins to connect to the other nodes. */
   start(): void {
     this.#doubtedMs = this.nowMs();
   }
@@ -100,7 +103,7 @@ export class ClusterClock implements Clock {
     };
   }
 
-  /** Whether `wallMs` can be relied on. If not, that changes within a second. */
+  /** Whether `wallMs` can be relied on. After a start or a jump, this is false for at most a second. */
   get isSettled(): boolean {
     this.check();
     const isAlone = this.#deps.others.size === 0;
@@ -118,7 +121,7 @@ export class ClusterClock implements Clock {
     return 2 * countAgreeing(known, agreedMs) <= known.length;
   }
 
-  /** Notices jumps. To be called often. */
+  /** Detects jumps of the wall clock. To be called often. */
   check(): void {
     const { ask, clock, log, others } = this.#deps;
     const nowMs = clock.nowMs();
@@ -140,8 +143,8 @@ export class ClusterClock implements Clock {
   }
 
   /**
-   * `node` has answered a ping of the time `askedMs` of `nowMs`. `wallMs`: its wall clock; `undefined`: its
-   * version does not send it.
+   * Records the response of `node` to a ping that was sent at the monotonic time `askedMs`. `wallMs` is that
+   * node's wall clock, or `undefined` if its version does not send one.
    */
   answered(node: NodeId, wallMs: number | undefined, askedMs: number): void {
     this.check();

@@ -21,12 +21,15 @@ import type { ReplicaHost } from "../replica/replica-host.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
-/** As Dynamo and Cassandra have it where a client wants to read its own writes. */
+/**
+ * Quorum reads and writes, the usual choice in Dynamo and Cassandra for clients that must read their own
+ * writes.
+ */
 const DEFAULT_QUORUM_SETTINGS: QuorumSettings = { read: "quorum", write: "quorum", conflicts: "lww" };
 
 /**
- * The entry was applied and replaced at once, or lost with its leader. Either way its effect will never
- * become visible.
+ * The response if a proposed change never becomes visible: either a later change overwrote it at once, or its
+ * entry was lost in a change of leader.
  */
 const SUPERSEDED = errorResponse(
   "TIMEOUT",
@@ -38,8 +41,8 @@ const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
   /**
-   * Called after each change, while there are leaderless keyspaces or were some. `next`: the id of the next
-   * keyspace; this node has not heard of later ones.
+   * Called after each change of the metadata, if a leaderless keyspace exists before or after the change.
+   * `next` is the id that the next new keyspace will get, so this node knows only lower ids.
    */
   readonly onQuorumChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }
@@ -48,9 +51,9 @@ export class Keyspaces {
   readonly #deps: KeyspacesDependencies;
   #metadata: KeyspaceMetadata = NO_KEYSPACES;
   #ids: ReadonlySet<KeyspaceId> = new Set();
-  /** The leaderless ones. */
+  /** The settings of the leaderless keyspaces. */
   #quorum: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
-  /** The slots of the colocated ones. */
+  /** The slot of each colocated keyspace, which keeps all its keys in one slot. */
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
 
@@ -62,7 +65,7 @@ export class Keyspaces {
     return this.#metadata;
   }
 
-  /** A change of a limit replaces the map. */
+  /** The size limits. The map is replaced when a limit changes, so callers can compare it by identity. */
   get limits(): SizeLimits {
     return this.#limits;
   }
@@ -111,7 +114,9 @@ export class Keyspaces {
     return this.#slots.get(id);
   }
 
-  /** Why a request cannot use a keyspace, or `undefined`. */
+  /**
+   * Returns the error for a request to a dropped or unknown keyspace, or `undefined` if the keyspace exists.
+   */
   refusal(id: KeyspaceId): ErrorResponse | undefined {
     if (this.has(id)) return undefined;
     return id >= this.#metadata.next
@@ -120,8 +125,8 @@ export class Keyspaces {
   }
 
   /**
-   * Proposes to the shards that this node leads the drops that they have not applied yet. Call it about once
-   * a second.
+   * In each group that this node leads, proposes the drops of keyspaces that the group has not applied yet.
+   * To be called about once a second.
    */
   propagateDrops(): void {
     const { host } = this.#deps;
@@ -167,7 +172,7 @@ function create(
     );
     return created === undefined ? undefined : { kind: "integer", value: BigInt(created.id) };
   };
-  // A client that lost the first answer sends the request again, with the same token.
+  // A client that lost the first response sends the request again, with the same token.
   const known = answer();
   if (known !== undefined) return known;
   const fault = (): ErrorResponse | undefined => {

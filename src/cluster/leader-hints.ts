@@ -17,9 +17,9 @@ export interface LeaderSources {
 }
 
 /**
- * The leaders of all shards, as far as this node knows. For a shard that it holds, its own replica knows the
- * leader. For others it relies on redirects and on gossip. Without either, requests go to the voters in turn,
- * each of which can redirect.
+ * The leader of each shard's group, as far as this node knows. If the node has a replica of the group, that
+ * replica knows the leader. Otherwise the node relies on redirects and on gossip. Without either, it tries
+ * the voters one after another, each of which can redirect the request.
  */
 export class LeaderHints {
   readonly #sources: LeaderSources;
@@ -38,7 +38,7 @@ export class LeaderHints {
     const { host, self } = this.#sources;
     const replica = host.replicaOf(shard);
     if (replica?.leader !== undefined) return { leader: replica.leader, term: replica.term };
-    // A voter that knows no leader knows as much as any other node.
+    // If this node is a voter and knows no leader, hints from other nodes are no better informed.
     if (replica?.members.voters.includes(self) === true) return undefined;
     const hint = this.#latestHint(shard);
     return hint === undefined || hint.leader === self ? undefined : hint;
@@ -53,8 +53,8 @@ export class LeaderHints {
   }
 
   /**
-   * The node to send a request for the leader to: the known leader, or a guess. `undefined`: there is no
-   * candidate.
+   * Returns the node that should get a request for the shard's leader: the known leader, or a guess. Returns
+   * `undefined` if there is no candidate.
    */
   leaderOf(shard: ShardId): NodeId | undefined {
     const { host, self } = this.#sources;
@@ -67,8 +67,8 @@ export class LeaderHints {
   }
 
   /**
-   * A voter that may reach the leader of the shard, though this node knows none. Another one after each that
-   * refused.
+   * Returns a connected voter that may know the shard's leader when this node does not. After a voter has
+   * refused a request, the next voter is chosen.
    */
   relayFor(shard: ShardId): NodeId | undefined {
     const { self, holdersOf, isConnected } = this.#sources;
@@ -83,14 +83,20 @@ export class LeaderHints {
     return 2 * voters.filter((node) => node === self || isConnected(node)).length > voters.length;
   }
 
-  /** `leader` leads the shard in `term`. 0: the term is unknown, but newer than that of any hint. */
+  /**
+   * Records that `leader` leads the shard's group in `term`. A term of 0 means that the term is unknown, but
+   * that this hint replaces the stored one.
+   */
   hear(shard: ShardId, term: number, leader: NodeId): void {
     const known = this.#hints.get(shard);
     if (known !== undefined && term !== 0 && term < known.term) return;
     this.#hints.set(shard, { term: Math.max(term, known?.term ?? 0), leader });
   }
 
-  /** `node` refused a request because it does not lead the shard. According to it, `leader` does. */
+  /**
+   * Records that `node` refused a request because it does not lead the shard's group. `leader` is the node
+   * that it named instead, if any.
+   */
   refused(shard: ShardId, node: NodeId, leader: NodeId | undefined): void {
     const heard = this.#sources.heardOf(shard);
     if (heard?.leader === node) this.#wrong.set(shard, heard);

@@ -36,7 +36,7 @@ import { UnlockedReads } from "./unlocked-reads.ts";
 
 const FULL_DISK_HINT = "a disk is full, see flotilla doctor";
 
-/** Exists on every node, and works while the node leads shard 0. */
+/** Every node has this object, but it runs requests only while the node leads the group of shard 0. */
 export class Coordinator {
   readonly stats = new CoordinatorStats();
   readonly #deps: CoordinatorDependencies;
@@ -44,13 +44,13 @@ export class Coordinator {
   #generation: Generation | undefined;
   #unlocked: UnlockedReads | undefined;
   /**
-   * When a participant last reported a full disk. The finisher keeps asking such a group, so this stays
-   * recent.
+   * When a participant last reported a full disk. `Finisher` keeps retrying its request to that group, so the
+   * time stays recent while the disk is full.
    */
   #diskFullMs = Number.NEGATIVE_INFINITY;
   /**
-   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` counts
-   * recent steps from the first.
+   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` reports
+   * the steps since the start of the previous minute.
    */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
@@ -67,7 +67,7 @@ export class Coordinator {
     this.#deps = { ...deps, send };
   }
 
-  /** `undefined`: this node is not the coordinator, or no request has ever needed one. */
+  /** Returns `undefined` if this node is not the coordinator, or if no request has ever needed one. */
   status(): CoordinatorStatus | undefined {
     const generation = this.#generation;
     if (generation === undefined) return undefined;
@@ -96,8 +96,8 @@ export class Coordinator {
   }
 
   /**
-   * To be called with each tick of the node. A new leader starts even without requests, because its
-   * predecessor may have left locks.
+   * To be called with each tick of the node. A new leader starts a generation even without requests, because
+   * its predecessor may have left locks.
    */
   tick(): void {
     const replica = this.#leader();
@@ -119,7 +119,8 @@ export class Coordinator {
   }
 
   /**
-   * A read takes no locks if this node's disk is full, or if it has failed while that of a participant is.
+   * Queues a request. Locks must be logged, which a full disk prevents. So a read runs without locks if this
+   * node's disk is full, or if the read was blocked while a participant's disk was full.
    */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
@@ -135,7 +136,10 @@ export class Coordinator {
     else this.#start(replica).add(request, { reply }, requestId);
   }
 
-  /** A blocking command needs the finish of a batch, which tells the groups who waits. */
+  /**
+   * Whether the request is a read that can run without locks. A blocking command cannot, because the groups
+   * learn of its waiting client only from the request that finishes a batch.
+   */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
     return (
       request.kind === "query" &&

@@ -27,7 +27,7 @@ const KEY_BYTES_MAX = 1024 * 1024;
 export class Fetcher {
   /** The shards that were sent a request, and so may hold locks. */
   readonly shards = new Set<ShardId>();
-  /** Those among them that have not responded in time. */
+  /** The members of `shards` that have not responded in time. */
   readonly silent = new Set<ShardId>();
   /** The latest log time that a participant has reported. The commit must not be dated earlier. */
   timeMs = 0;
@@ -36,7 +36,7 @@ export class Fetcher {
   readonly #keys: FetchedKeys;
   readonly #silentMs: number;
 
-  /** A batch with a view instead of an id takes no locks. */
+  /** If `id` is an `UnlockedView`, the fetcher reads the keys without locking them. */
   constructor(
     deps: CoordinatorDependencies,
     id: BatchId | UnlockedView,
@@ -50,8 +50,8 @@ export class Fetcher {
   }
 
   /**
-   * Adds the results to the batch's `FetchedKeys`. It skips the needs of silent shards, and stops reading at
-   * the batch's size limit.
+   * Fetches the needs into the batch's `FetchedKeys`. Skips the shards that have timed out (`silent`), and
+   * stops reading at the batch's size limit.
    */
   async fetch(needs: readonly Need[]): Promise<void> {
     const { env, host } = this.#deps;
@@ -68,7 +68,10 @@ export class Fetcher {
     );
   }
 
-  /** `progressMs`: when these needs last made progress. `isRetry`: an attempt has failed since. */
+  /**
+   * `progressMs` is the time at which fetching these needs began or last returned a result. `isRetry` says
+   * whether an attempt has failed since that time.
+   */
   async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
     const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
     const allowed = needs.filter(
@@ -143,13 +146,14 @@ function requestAt(needs: readonly Need[], start: number): readonly Need[] {
 }
 
 /**
- * Removes repeated needs. A key gets the WATCH tokens of all its needs, and its value if any of them asks for
- * that. The other needs keep their order, because a scan must follow the lock of its shard.
+ * Removes repeated needs. The needs for one key merge into one, which has all their WATCH tokens and asks for
+ * the value if any of them does. The other needs keep their order, because a scan must follow the lock of its
+ * shard.
  */
 function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
   const keys = new KeyMap<KeyNeed>();
   const others = new Map<string, Need>();
-  /** The lists of tokens that are copies, and so may grow. */
+  /** The token arrays that this function has allocated. Only these may be modified in place. */
   const copies = new Set<readonly string[]>();
   for (const need of needs) {
     work.charge();

@@ -18,10 +18,11 @@ interface Finish {
   readonly record: Outcome;
   readonly mutations: readonly Mutation[];
   /**
-   * The encoded mutations of each list of shards. A request to an unavailable group is repeated many times.
+   * A cache of the encoded mutations, by list of shards, because a request to an unavailable group is
+   * repeated many times.
    */
   readonly parts: Map<string, Uint8Array>;
-  /** The shards that have not acknowledged it. */
+  /** The shards that have not acknowledged the outcome. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
   /**
@@ -68,13 +69,16 @@ export class Finisher {
     return this.#finishes.reduce((sum, { record }) => sum + record.mutations.length, 0);
   }
 
-  /** Whether the acknowledgement of the last outcome is expected soon. */
+  /** Whether the last outcome still lacks an acknowledgement that is not overdue yet. */
   get isBusy(): boolean {
     const last = this.#finishes.at(-1);
     return last !== undefined && [...last.due].some((shard) => !this.#isOverdue(last, shard));
   }
 
-  /** The shards that have not acknowledged an outcome, each with the time of the oldest one. */
+  /**
+   * The shards that have not acknowledged an outcome, each with the time at which its oldest unacknowledged
+   * outcome was added.
+   */
   get awaited(): ReadonlyMap<ShardId, number> {
     const awaited = new Map<ShardId, number>();
     for (const { due, sinceMs } of this.#finishes.toReversed())
@@ -83,9 +87,9 @@ export class Finisher {
   }
 
   /**
-   * If the shard's group is overdue with an acknowledgement, the time at which that outcome was added. A
-   * batch does not ask such a group for locks, since it is probably unavailable. `undefined`: the group is
-   * not overdue.
+   * If the shard's group is overdue with acknowledging an outcome, returns the time at which that outcome was
+   * added, and otherwise `undefined`. A batch asks no overdue group for locks, since the group is probably
+   * unavailable.
    */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {

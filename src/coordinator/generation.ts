@@ -19,16 +19,16 @@ import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /**
- * No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of
- * them in its head of 64 MiB. An unavailable group holds up at most two records, and two of the largest size
- * fit, so the steps of the other groups continue.
+ * No batch starts while the unfinished commit records exceed this size, because all of them must fit into the
+ * head of a snapshot (64 MiB). An unavailable group holds up at most two records. Two records of the maximum
+ * size stay within this limit, so batches on the other groups can continue.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
- * Normally the next batch asks for its locks while the previous one is still being finished. After a batch
- * that took longer than this, it does not. Blocking commands that have waited so long are sent again
- * (`withoutPop`), and need a moment in which their keys are unlocked.
+ * Normally the next batch requests its locks while the previous one is still being finished. After a batch
+ * that took longer than this, the next batch waits instead. Blocking commands that have waited this long are
+ * sent again (`withoutPop`), and need a moment in which their keys are unlocked.
  */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
@@ -103,8 +103,8 @@ export class Generation {
   tick(): void {
     this.#queue.expire();
     if (this.#wake === undefined) return;
-    // An idle coordinator deletes its finished commit records in an entry of their own. A busy one does that
-    // with its next commit.
+    // An idle coordinator deletes its finished commit records in an entry of their own. A busy coordinator
+    // deletes them in the entry of its next commit.
     const forget = this.#queue.length === 0 ? this.#forget() : [];
     if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
     this.#wake?.();
@@ -130,12 +130,12 @@ export class Generation {
     const { generation } = this.#machine.commits;
     const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
-    // The fence: it releases the locks of batches that were never committed, and makes all shards refuse
-    // earlier coordinators.
+    // The fence is an abort that is sent to all shards. It releases the locks of batches that were never
+    // committed, and makes all shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
     // If requests are waiting when a batch commits, the next batch starts at once. Its lock requests then
-    // follow the finish, and share a log entry with it. Otherwise new requests wait until the finish is
-    // acknowledged, and so form a larger batch.
+    // follow the previous batch's `finishBatch` requests, and share log entries with them. Otherwise new
+    // requests wait until `finishBatch` is acknowledged, and so form a larger batch.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -156,8 +156,8 @@ export class Generation {
 
   /**
    * Locks and runs a batch, logs the decision, and replies to the clients. Resolves to whether the batch was
-   * committed. The replies need not wait for the participants, because the keys stay locked until they have
-   * the new values.
+   * committed. The replies need not wait for the participants, because the keys stay locked until the
+   * participants have applied the new values.
    */
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
@@ -183,7 +183,8 @@ export class Generation {
       mutations: encodeMutations(scratch, runs.mutations),
       isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
-    // An ended generation must not discard the waits of a commit that its successor has in flight.
+    // `KeptWaits` is shared between generations, and `add` discards old waits. An ended generation must not
+    // call it, because it could discard the waits of a commit that its successor has in flight.
     if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
@@ -210,9 +211,10 @@ export class Generation {
   }
 
   /**
-   * Resolves once the commands are applied, or to an error. The outcome of a failed write may be unknown, so
-   * this generation then ends. The `start` of the next one follows the write in the log, and finds the
-   * outcome in the commit records.
+   * Writes commands to the log of the coordinator's group. Resolves to `undefined` once they are applied, or
+   * to an error. After an error it may be unknown whether they were committed, so this generation ends. The
+   * next generation's `start` comes later in the log, so that generation finds the outcome in the commit
+   * records.
    */
   async #log(
     commands: readonly BatchCommand[],

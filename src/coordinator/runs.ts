@@ -25,7 +25,7 @@ import { Misses } from "./misses.ts";
 import { ReplayedClock } from "./replayed-clock.ts";
 import type { PendingRequest } from "./request-queue.ts";
 
-/** A request whose keyspace has no room asks again after this time. */
+/** A request whose keyspace is at its size limit is retried after this time. */
 const ROOM_RETRY_MS = 10;
 
 /** One execution of a request, after those of the requests before it in the batch. */
@@ -34,11 +34,12 @@ export interface Run {
   readonly response: WriteResponse;
   readonly trial: Trial;
   readonly misses: Misses;
-  /** The position of its first mutation. */
+  /** The index of the run's first mutation in `Runs.mutations`. */
   readonly start: number;
   /**
-   * The index of the first run to discard with this one. Changes to variables are known only for the runs in
-   * doubt as a whole.
+   * The index of the first run that must be discarded if this run is. It is an earlier run if that one called
+   * a Lua function on unfetched data, because changes to the variables of function libraries can be undone
+   * only for all such runs together.
    */
   readonly repeatsFrom: number;
   /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
@@ -50,21 +51,27 @@ export interface Run {
 
 interface Steps {
   count: number;
-  /** See the log command `commit`. */
+  /** Whether a step that cannot be divided has written to several shards. See the log command `commit`. */
   isStrict: boolean;
-  /** The position after their last mutation. */
+  /** The index in `Runs.mutations` after the last mutation of these steps. */
   end: number;
 }
 
-/** A batch ends once its record has this many bytes, or once it edits values of that many. */
+/** A batch is full at this size of its commit record, or at this total size of the values that it edits. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
-/** An upper bound of what a mutation takes besides `loggedBytesOf`. */
+/** An upper bound on the encoded size of a mutation, in addition to `loggedBytesOf`. */
 const MUTATION_BYTES = 80;
-/** An upper bound of what a waiter takes besides its key, queue and names, and of a character of a name. */
+/**
+ * Upper bounds on the encoded size of a blocked client's wait without its key, queue and names, and on the
+ * size of one character of a name.
+ */
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;
-/** With the earlier runs, the mutations, the waiters and the response of a run must fit into one frame. */
+/**
+ * The maximum size of one run's mutations, waits and response. Together with the earlier runs of the batch,
+ * they must fit into one frame.
+ */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
 
 const scratch = new ByteWriter();
@@ -89,11 +96,11 @@ export class Runs {
   readonly #layout: KeyLayout;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
-  /** The first run since `undoVariables` that has called a function on unfetched data. */
+  /** The first run since the last `undoVariables` that has called a Lua function on unfetched data. */
   #firstInDoubt:
     | { readonly undo: () => boolean; readonly index: number; readonly misses: Misses }
     | undefined;
-  /** The fetched keys are not locked, so all runs are in doubt until `confirm`. */
+  /** Whether the keys were fetched without locks. If so, no run is final until `confirm` is called. */
   isProvisional = false;
   #hasUndoneChanges = false;
 
@@ -124,8 +131,8 @@ export class Runs {
   }
 
   /**
-   * The commit must raise the revision of the coordinator's group to this one, so that no later batch repeats
-   * the id of a collection.
+   * The revision to which the commit must raise the coordinator's group. The ids of new collections derive
+   * from revisions, so a later batch could otherwise reuse an id.
    */
   get revision(): number {
     return this.#revision - BATCH_REVISIONS;
@@ -155,7 +162,8 @@ export class Runs {
    * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to
    * `guessesMax` times, and assumes that they do not exist. Returns `false`, and adds nothing, if the
    * response would have to hold the revision of an earlier run's write. Only a participant can assign that
-   * revision, so the request must wait for a later batch. So must one that needs an eviction first.
+   * revision, so the request must wait for a later batch. The same holds for a request that needs an eviction
+   * first.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
@@ -235,9 +243,10 @@ export class Runs {
   }
 
   /**
-   * Undoes what runs on unfetched data have done to the variables of function libraries, and rejects those
-   * runs if that was anything. To be called before other requests can run. Until then, later runs see these
-   * variables, and so reveal the keys that they will really use.
+   * Undoes the changes that runs on unfetched data have made to the variables of function libraries. If there
+   * were any, those runs must be repeated. To be called before requests outside the batch can run. Until this
+   * call, later runs of the batch see the changed variables, and so reveal the keys that they will really
+   * use.
    */
   undoVariables(): void {
     if (this.#firstInDoubt?.undo()) {
@@ -248,8 +257,8 @@ export class Runs {
   }
 
   /**
-   * Makes the only run final, and repeats it if it has changed variables. `undefined`: it now needs other
-   * keys.
+   * Makes the batch's single provisional run final. If its changes to library variables were undone, the
+   * request runs again. Returns `undefined` if the repeated run needs keys that were not fetched.
    */
   confirm(): Run | undefined {
     const [provisional] = this.list;
@@ -290,8 +299,8 @@ export class Runs {
   }
 
   /**
-   * The size of the current run in the log and in the requests that finish it. Throws `TransactionAborted` if
-   * that is too large.
+   * Returns the estimated size of the current run in the log and in the `finishBatch` requests. Throws
+   * `TransactionAborted` if the run is too large.
    */
   #measure(response: WriteResponse | undefined, { waits }: Trial): number {
     const mutations = this.#transaction.mutations();
@@ -313,8 +322,8 @@ function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): 
 }
 
 /**
- * Replaces the transaction's own revision in its result with 0. `undefined`: the result holds that of an
- * earlier run.
+ * Replaces the transaction's own revision in its result with 0. Returns `undefined` if the result holds the
+ * temporary revision of an earlier run.
  */
 function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
   const { succeeded, results: found } = decodeTransactionResult(encoded);

@@ -99,7 +99,7 @@ export async function buildComponents(
   services.access.learn(membership.metadata.users, membership.knowsUsers);
   const systemMachine = new SystemMachine((metadata) => {
     keyspaces.learn(metadata.keyspaces);
-    // FUNCTION LOAD must not wait for the next tick.
+    // Tell the router in this turn, so that FUNCTION LOAD does not wait for the next tick.
     if (metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);

@@ -31,18 +31,18 @@ export interface FlotillaNode extends RequestHandler {
    */
   readonly components: Components | undefined;
   /**
-   * Resolves when the node has recovered its data and listens. Rejects with `StartError`; then nothing was
-   * changed.
+   * Resolves when the node has recovered its data and listens. Rejects with `StartError`; in that case
+   * nothing was changed.
    */
   start(): Promise<void>;
   /**
-   * Resolves when every shard has a leader that this node knows. Rejects with `StartError` if the cluster
-   * refuses this node.
+   * Resolves when this node has its replicas, and each of them knows its leader. Rejects with `StartError` if
+   * the cluster refuses this node.
    */
   ready(): Promise<void>;
   /**
-   * Why it can't serve: it reaches no majority of the cluster, and names the nodes that are missing.
-   * `undefined` if it does.
+   * If this node reaches no majority of the cluster, returns a message that names the missing nodes.
+   * Otherwise returns `undefined`.
    */
   waitsFor(): string | undefined;
   /** Hands over leaderships, answers the requests that are in flight, makes everything durable and closes. */
@@ -60,7 +60,7 @@ class Node implements FlotillaNode {
   #started: Promise<void> = Promise.resolve();
   #http: Listener | undefined;
   #isStopping = false;
-  /** No request comes any more: the engine is about to be closed. */
+  /** Set during the shutdown, once all connections are closed. Later requests are refused. */
   #isDisconnected = false;
 
   constructor(env: Env, config: NodeConfig, options: NodeOptions) {
@@ -81,7 +81,7 @@ class Node implements FlotillaNode {
     if (invalid !== undefined) throw new StartError(invalid);
     const listener = await this.#listen();
     try {
-      // Before the recovery, so that the liveness probe succeeds during a long one.
+      // Open the HTTP port first, so that the liveness probe succeeds during a long recovery.
       const { http } = this.#services.config;
       if (http !== undefined) this.#http = await openHttpPort(http, this.#services, this);
       this.#services.components = await this.#recover();
@@ -162,7 +162,8 @@ class Node implements FlotillaNode {
     await components.leaderless.stop();
     components.replicas.readings.closeAll();
     components.backups.stop();
-    // With everything in tables, the next start has no log to replay. A flush to a full disk would never end.
+    // Flush the memtable, so that the next start has no log to replay. Skip this if the disk is full, because
+    // the flush would never end.
     if (components.host.readOnlyReason === undefined) await components.engine.flush();
     await components.engine.close();
     components.logStore.close();

@@ -147,8 +147,8 @@ export class Services {
         const { host } = this.components!;
         for (const shard of host.ledShards(includesIdle ? host.replicas : host.active)) {
           const replica = host.replicaOf(shard)!;
-          // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the
-          // child.
+          // Do not announce a group that is about to split. Gossip keeps the highest term of each shard, so
+          // the parent group's term would hide the leaders of the new group.
           if (!replica.splits.pending?.isInLog) note(shard, replica.term);
         }
       },
@@ -215,8 +215,8 @@ export class Services {
   }
 
   /**
-   * Enforces the cluster's requirements, and returns whether one is new. Throws `StartError` if this node
-   * cannot.
+   * Enforces the cluster's security requirements on this node, and returns whether any of them is new. Throws
+   * `StartError` if this node cannot meet one.
    */
   inherit(required: readonly string[]): boolean {
     if (!this.enforcement.inherit(required)) return false;

@@ -2,8 +2,9 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * Tells the replicas that need ticks from those at rest. A node can hold a thousand quiescent groups: ticking
- * all of them twenty times a second would cost more than serving requests.
+ * Separates the replicas that need ticks from the resting ones, whose groups are quiescent. A node can hold a
+ * thousand quiescent groups, and ticking all of them twenty times a second would cost more than serving
+ * requests.
  */
 export class ActiveReplicas implements Iterable<Replica> {
   readonly #active = new Set<Replica>();
@@ -19,7 +20,7 @@ export class ActiveReplicas implements Iterable<Replica> {
     return this.#resting;
   }
 
-  /** The replica needs no ticks until `activate` is called. */
+  /** Stops the ticks of a replica until `activate` is called. */
   rest(replica: Replica, leader: NodeId): void {
     this.#active.delete(replica);
     const others = this.#resting.get(leader);

@@ -24,7 +24,7 @@ export class AppliedState {
   /** The last entry of the last installed snapshot. */
   #base: GroupMeta["base"];
 
-  /** `meta`: what the engine holds of the group. Restores the state machine. */
+  /** Restores the state machine from `meta`, the group's metadata as stored in the engine. */
   constructor(deps: Dependencies, meta: GroupMeta) {
     this.#deps = deps;
     this.#index = meta.applied;
@@ -40,29 +40,29 @@ export class AppliedState {
     return this.#index;
   }
 
-  /** The latest time of an applied entry, in milliseconds since the epoch. */
+  /** The latest time of an applied entry, in milliseconds since the Unix epoch. */
   get logTimeMs(): number {
     return this.#logTimeMs;
   }
 
-  /** Whether a key may still expire. */
+  /** Whether any key may have a deadline after the current log time. */
   get mayExpire(): boolean {
     return this.#deps.machine.latestDeadlineMs > this.#logTimeMs;
   }
 
-  /** All members have the log up to this index, as applied entries say. */
+  /** The index up to which all members have the log, according to the applied entries. */
   get replicatedIndex(): LogIndex {
     return this.#replicatedIndex;
   }
 
-  /** The members by the last applied config entry. */
+  /** The group's members according to the last applied configuration entry. */
   get membership(): Membership {
     return this.#membership;
   }
 
   /**
-   * Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. `commands`: if
-   * they are decoded already.
+   * Applies the next entry. If this node proposed it, `proposal` holds the requests that wait for their
+   * responses. `commands` are the entry's commands, if the caller has already decoded them.
    */
   apply(entry: Entry, proposal: Proposal | undefined, nowMs: number, commands?: readonly LogCommand[]): void {
     const { group, buffers, machine } = this.#deps;
@@ -72,8 +72,8 @@ export class AppliedState {
     if (entry.kind === "commands") {
       const { reader } = buffers;
       reader.open(entry.data, commands);
-      // A new leader's clock may be behind, and it may have stamped entries before it had applied the old
-      // leader's last ones.
+      // Log time must not go back, but an entry's timestamp can: a new leader's clock may be behind, and that
+      // leader may have created entries before it applied its predecessor's last ones.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
       reader.timeMs = this.#logTimeMs;
       if (reader.replicatedIndex > this.#replicatedIndex) this.#replicatedIndex = reader.replicatedIndex;
@@ -95,7 +95,7 @@ export class AppliedState {
     this.#deps.machine.restore(head.dump);
   }
 
-  /** The head of a snapshot of this state. `term`: that of the last applied entry. */
+  /** The head of a snapshot of this state. `term` is the term of the last applied entry. */
   snapshotHead(term: Term): SnapshotHead {
     return {
       index: this.#index,
@@ -107,7 +107,10 @@ export class AppliedState {
     };
   }
 
-  /** The meta that the engine must store with the data. Borrowed until the next call. */
+  /**
+   * Encodes the `GroupMeta` that the engine must store with the data. The bytes are valid until the next
+   * call.
+   */
   meta(): Uint8Array {
     return encodeMeta({
       applied: this.#index,

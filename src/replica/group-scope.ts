@@ -29,7 +29,10 @@ interface Group {
   onMiss?: { missed(): Error } | undefined;
 }
 
-/** Released clients retry UNAVAILABLE with the same stamp. They would not retry a new error code. */
+/**
+ * The response to a request that a split has overtaken. The code is UNAVAILABLE because released clients
+ * retry that with the same stamp, and would not retry a new code.
+ */
 export const SHARD_MOVED = errorResponse(
   "UNAVAILABLE",
   "the shard has just moved to another group; nothing was done, try again",
@@ -44,13 +47,13 @@ const SEVERAL_SHARDS = errorResponse(
   "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
 );
 /**
- * A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first
- * ones are ordinary errors.
+ * An obstacle reaches a script as an ordinary error, which the script can catch. After this many, the script
+ * is aborted. It is not aborted earlier because that costs a new Lua interpreter.
  */
 const OBSTACLES_MAX = 100;
 /**
- * A script that has caught this many misses waits for the disk for the rest of its run, because it may repeat
- * a command until it succeeds.
+ * After a script has caught this many cache misses as errors, its reads wait for the disk. Otherwise a script
+ * that repeats a command until it succeeds would never end.
  */
 const MISSES_MAX = 1024;
 const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
@@ -62,7 +65,7 @@ export class GroupScope implements ShardScope {
   needsPin = false;
   mayMiss = false;
   misses = 0;
-  /** Whether any step of the transaction has missed. */
+  /** Whether any step of the transaction has needed data that was not in memory. */
   hasMissed = false;
   readonly #group: Group;
   #layout: KeyLayout | undefined;
@@ -71,10 +74,13 @@ export class GroupScope implements ShardScope {
   #locks: LockTable | undefined;
   #obstacle: ErrorResponse | undefined;
   #obstacles = 0;
-  /** The shard of all keys, if they need no hashing. */
+  /**
+   * The shard of every key, if the cluster has one shard, the keyspace is colocated, or `begin` got no
+   * layout.
+   */
   #onlyShard: ShardId | undefined;
   #stepShard: ShardId | undefined;
-  /** A command asks for the shard of one key several times. */
+  /** The last key of `shardOf`, cached because a command asks for the shard of one key several times. */
   #lastKey: Uint8Array | undefined;
   #lastShard: ShardId;
 
@@ -101,7 +107,7 @@ export class GroupScope implements ShardScope {
     this.#onlyShard = isColocated || this.#clusterShards <= 1 ? home : undefined;
   }
 
-  /** Makes the rest of the transaction respect these locks, or none. */
+  /** Sets the locks that the rest of the transaction must respect. With `undefined`, it ignores all locks. */
   respect(locks: LockTable | undefined): void {
     this.#locks = locks?.isEmpty ? undefined : locks;
   }

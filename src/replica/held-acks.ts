@@ -2,9 +2,9 @@ import type { Term } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 
 /**
- * The acknowledgements of entries and of snapshot parts that a follower withholds while it is behind. The
- * leader sends only a limited number of bytes without them, and so slows down. Votes, rejections and replies
- * to heartbeats leave at once.
+ * The acknowledgements of entries and of snapshot parts that a follower withholds while it cannot apply or
+ * store entries fast enough. The leader limits its unacknowledged bytes, and so slows down. Votes, rejections
+ * and replies to heartbeats leave at once.
  */
 export class HeldAcks {
   readonly #send: (message: GroupMessage) => void;
@@ -27,8 +27,8 @@ export class HeldAcks {
   }
 
   /**
-   * Sends them if it is time. Those of terms before `term` are dropped: a leader takes a reply as proof that
-   * this node still follows it.
+   * Sends the held acknowledgements, unless they must still be held. Drops those from terms before `term`,
+   * because a leader takes a reply as proof that this node still follows it.
    */
   release(term: Term): void {
     if (this.isEmpty || this.#mustHold()) return;

@@ -3,7 +3,7 @@ import type { Replica } from "./replica.ts";
 
 /** A member must have been connected for this long before leadership moves back to it. */
 const STEADY_MS = 2000;
-/** A leadership that was moved on demand stays for this long. */
+/** After an operator has moved a leadership, the balancer leaves it in place for this long. */
 export const HELD_MS = 300_000;
 /** At most this many leaderships leave a node in one round, so that clients meet few redirects at a time. */
 const TRANSFERS_MAX = 4;
@@ -12,9 +12,9 @@ const TRANSFERS_MAX = 4;
 export type LeaderPreference = (group: GroupId) => readonly NodeId[];
 
 /**
- * Spreads leaders over the nodes. Every group prefers one of its voters: the first that the cluster's
- * preference names, or one by the group's number. The preferred voter campaigns first in a new group. If
- * another node leads, it hands over once the preferred voter is connected and has the whole log.
+ * Spreads leaders over the nodes. Every group prefers one of its voters: the first one in `LeaderPreference`,
+ * or else one chosen by the group's id. The preferred voter campaigns first in a new group. If another node
+ * leads, it hands over once the preferred voter is connected and has the whole log.
  *
  * Nodes that decline to lead, because their disk is slow or they are stopping, are given no leadership.
  */
@@ -24,9 +24,11 @@ export class LeaderBalancer {
   readonly #preference: LeaderPreference;
   readonly #connectedSinceMs = new Map<NodeId, number>();
   readonly #declining = new Set<NodeId>();
-  /** New replicas that may still campaign, which each does once, with the time of their start. */
+  /**
+   * The new replicas that have not yet had their one chance to campaign early, with the time of their start.
+   */
   readonly #young = new Map<Replica, number>();
-  /** Groups that were moved here on demand, and until when they stay. */
+  /** The groups whose leadership an operator has moved to this node, and the time until which it stays. */
   readonly #held = new Map<Replica, number>();
 
   /** `settleMs`: the preferred member campaigns this long after a majority of its group was connected. */
@@ -61,14 +63,14 @@ export class LeaderBalancer {
       if (this.#preferred(replica) === node) this.#held.delete(replica);
   }
 
-  /** `node` reported whether it declines to lead. */
+  /** Records whether `node` declines to lead. */
   heardWhetherDeclines(node: NodeId, declines: boolean): void {
     if (declines) this.#declining.add(node);
     else if (this.#declining.size > 0) this.#declining.delete(node);
   }
 
   /**
-   * An operator moved the group's leadership here: it stays for a while, or until the preferred member
+   * Keeps a leadership that an operator has moved to this node, for `HELD_MS` or until the preferred member
    * disconnects.
    */
   hold(replica: Replica, nowMs: number): void {
@@ -110,8 +112,9 @@ export class LeaderBalancer {
   }
 
   /**
-   * A member that can take over the group at once; `undefined`: this node does not lead it, or no member can.
-   * Returns the same member each time it is asked: the one that was told first may be campaigning already.
+   * Returns a member that can take over the leadership at once, or `undefined` if there is none or this node
+   * does not lead. The choice is deterministic, because a member that an earlier call chose may already be
+   * campaigning.
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;

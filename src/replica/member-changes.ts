@@ -20,7 +20,7 @@ export class MemberChanges {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
   readonly #termOf: (index: LogIndex) => Term | undefined;
-  /** How often this leader has tried to transfer leadership because it will lose its vote. */
+  /** The number of ticks for which this leader has tried to transfer leadership before it loses its vote. */
   #yieldingTicks = 0;
 
   constructor(deps: Dependencies, core: RaftCore, termOf: (index: LogIndex) => Term | undefined) {
@@ -54,8 +54,8 @@ export class MemberChanges {
   }
 
   /**
-   * On a leader: the members, if they are applied and no change is in progress. The cluster deletes the
-   * replicas of all other nodes.
+   * On a leader, returns the members if they are applied and no change is in progress. The result must be
+   * final, because the cluster deletes the group's replicas on all other nodes.
    */
   committed(appliedIndex: LogIndex): CommittedMembers | undefined {
     const { role, term, commitIndex, membership } = this.#core;
@@ -67,9 +67,9 @@ export class MemberChanges {
   }
 
   /**
-   * Whether committed members that exclude this node are final. A later change in this replica's log may have
-   * added the node again. That change counts, unless it is uncommitted and of an older term than the leader
-   * that reported the members: then it will never commit.
+   * Given reported members that exclude this node, returns whether the removal is final. A later membership
+   * change in this replica's log may have added the node again. In that case the removal is final only if the
+   * later change can never commit: it is uncommitted, and from an older term than the report.
    */
   isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
     const { index } = this.#core.membership;

@@ -8,7 +8,7 @@ import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 export interface RemovalDependencies {
   readonly engine: Engine;
   readonly logStore: LogStore;
-  /** The node must stop. */
+  /** Stops the node after a fatal error. */
   readonly fail: (error: Error) => void;
 }
 
@@ -26,7 +26,10 @@ export interface RemovalDependencies {
 export class ReplicaRemovals {
   readonly #deps: RemovalDependencies;
   readonly #inProgress = new Map<GroupId, ShardRange>();
-  /** Groups dropped since the last flush of the log began, and those in the flush under way. */
+  /**
+   * The dropped groups whose notes wait for the next flush of the log store (`#noted`), or are part of the
+   * current flush (`#flushing`).
+   */
   #noted: GroupId[] = [];
   #flushing: GroupId[] = [];
 
@@ -48,9 +51,9 @@ export class ReplicaRemovals {
     this.#noted.push(group);
   }
 
-  /** At a start: continues a removal whose first note is on disk. */
+  /** After a restart, continues a removal for which only step 1 is durable. */
   resume(group: GroupId): void {
-    // Without a meta, the engine holds no data of the group.
+    // Without a `GroupMeta`, the engine holds no data of the group.
     const meta = readMeta(this.#deps.engine, group);
     this.#inProgress.set(
       group,
@@ -59,13 +62,16 @@ export class ReplicaRemovals {
     this.#clear([group]);
   }
 
-  /** The log store begins a flush, which includes the notes so far. */
+  /** To be called when the log store begins a flush, which includes all drops so far. */
   flushStarted(): void {
     this.#flushing = this.#noted;
     this.#noted = [];
   }
 
-  /** The flush has ended: the notes that it included are durable. */
+  /**
+   * To be called when the log store's flush has ended. Deletes the data of the groups whose drops are now
+   * durable.
+   */
   flushEnded(): void {
     const groups = this.#flushing;
     this.#flushing = [];

@@ -14,8 +14,8 @@ export class RequestStats {
   errors = 0;
   redirected = 0;
   /**
-   * The errors that this node's clients received, wherever they arose. `errors` counts those of this node's
-   * shards.
+   * The errors that this node's clients received, wherever they arose. In contrast, `errors` counts the
+   * errors that arose in this node's replicas.
    */
   readonly clientErrors = Object.fromEntries(Object.keys(ERRORS).map((name) => [name, 0])) as Record<
     ErrorName,

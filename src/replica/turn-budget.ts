@@ -7,9 +7,10 @@ import type { Clock } from "../env/env.ts";
 const BUDGET_MS = 5;
 
 /**
- * Limits the time that all shards of a node spend on Redis commands before the event loop serves peers and
- * other clients again. A transaction is never paused, so the last one may exceed the budget; `work` limits
- * it, and sends the node's heartbeats from within it.
+ * Limits the time that all groups of a node spend on Redis commands before the event loop serves peers and
+ * other clients again. A transaction is never paused, so the last transaction of a turn may exceed the
+ * budget. `work` limits the duration of each transaction, and sends the node's heartbeats while a long one
+ * runs.
  */
 export class TurnBudget {
   readonly work: WorkMeter;

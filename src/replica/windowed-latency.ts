@@ -11,8 +11,8 @@ interface Window {
 }
 
 /**
- * Latencies of the last minute or less, in two alternating histograms. Recording in those of
- * `node:perf_hooks` costs a native call.
+ * Latencies of the last minute or less, in two alternating histograms. The histograms of `node:perf_hooks`
+ * are not used, because each sample would cost a native call.
  */
 export class WindowedLatency {
   /** All latencies since the start. */

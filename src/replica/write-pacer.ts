@@ -8,11 +8,11 @@
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 
-/** At a strain of one half, writes continue at half this rate. */
+/** The scale of `pauseMsOf`. At an `Engine.strain` of 0.5, writes are limited to half this rate. */
 const BYTES_PER_MS = 16 * 1024;
 /**
- * A write may wait for a pause of the leader and for one of the followers, and must stay well within its
- * timeout.
+ * The maximum length of a pause. A write may wait for one pause on the leader and another on a follower, and
+ * must still finish well within its timeout.
  */
 const PAUSE_MS_MAX = 800;
 /** Shorter pauses are added up, since a timer takes at least a millisecond. */
@@ -30,10 +30,10 @@ export interface WritePacerDependencies {
 
 export class WritePacer {
   readonly #deps: WritePacerDependencies;
-  /** The number of the current pause; 0: there is none. */
+  /** The sequence number of the current pause, or 0 if there is none. */
   #pause = 0;
   #pauses = 0;
-  /** The bytes of the engine that have been paid for with `#owedMs`. */
+  /** The value of `engine.unloggedBytes` up to which pause time has been added to `#owedMs`. */
   #countedBytes = 0;
   #owedMs = 0;
   #heldSinceMs: number | undefined;
@@ -51,8 +51,8 @@ export class WritePacer {
   }
 
   /**
-   * Whether a write that arrived at `startedMs` must wait. It waits for one pause at most, although the next
-   * one may begin at once, before the leader could propose it.
+   * Whether a write that arrived at `startedMs` must wait. A write that has waited for one pause does not
+   * wait for the next, which may begin before the leader can propose the write.
    */
   holds(startedMs: number): boolean {
     return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);
@@ -65,7 +65,10 @@ export class WritePacer {
     );
   }
 
-  /** To be called after each turn, and with each tick, because no event reports the end of a stop. */
+  /**
+   * To be called after each turn. Also to be called with each tick, because no event reports that `mustStop`
+   * has become false.
+   */
   update(): void {
     const { engine, timer } = this.#deps;
     const bytes = engine.unloggedBytes - this.#countedBytes;
@@ -102,7 +105,10 @@ export class WritePacer {
   }
 }
 
-/** The square leaves a slow disk the time to finish a long merge before writes must stop. */
+/**
+ * The pause for writing `bytes`. It grows steeply as the strain nears 1, which gives a slow disk the time to
+ * finish a long compaction before writes must stop.
+ */
 function pauseMsOf(bytes: number, strain: number): number {
   const share = Math.min(strain, 0.99);
   return ((bytes / BYTES_PER_MS) * share) / (1 - share) ** 2;

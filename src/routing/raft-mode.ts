@@ -22,9 +22,11 @@ import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 /** Knows, or guesses, which node leads a shard. */
 export interface LeaderSource {
   leaderOf(shard: ShardId): NodeId | undefined;
-  /** `node` answered that it does not lead the shard, and named `leader` if it knows the leader. */
+  /**
+   * Records that `node` does not lead the shard's group. `leader` is the node that it named instead, if any.
+   */
   refused(shard: ShardId, node: NodeId, leader: NodeId | undefined): void;
-  /** A node that may reach the shard's leader, though this one knows none. */
+  /** A node that may reach the shard's leader, when this node knows no leader. */
   relayFor(shard: ShardId): NodeId | undefined;
   /** Whether this node is connected to a majority of the shard's voters. */
   reachesMajority(shard: ShardId): boolean;
@@ -44,7 +46,10 @@ export interface RaftModeDependencies {
   readonly stats: { redirected: number };
   /** `host:port` of a member. */
   readonly addressOf: (node: NodeId) => string | undefined;
-  /** Which nodes this one lacks for a majority of the cluster; `undefined`: none. */
+  /**
+   * Returns a message that names the missing nodes if this node reaches no majority of the cluster, and
+   * otherwise `undefined`.
+   */
   readonly waitsFor: () => string | undefined;
 }
 
@@ -139,8 +144,8 @@ export class RaftMode implements Mode {
   answered(): void {}
 
   /**
-   * The fast path for reads of one key in a group with a single member. They wait for no turn of
-   * `ReplicaHost`, and the forwarder need not track them.
+   * The fast path for reads of one key in a group with a single member. These reads do not wait for the end
+   * of the turn, and the forwarder need not track them.
    */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")

@@ -60,7 +60,7 @@ export interface MembershipDependencies {
   /** `host:port` where other nodes reach this one. */
   readonly address: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** This node included. Empty if it joined the cluster. */
+  /** The initial members of the cluster, including this node. Empty if this node joined later. */
   readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
   readonly bootstrap: Bootstrap;
   /**
@@ -74,15 +74,15 @@ export interface MembershipDependencies {
   /** The nodes that a recovery without a majority has shut out. */
   readonly lost: readonly NodeId[];
   /**
-   * From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do
-   * not keep.
+   * The lease timings from `NodeTimings`. They must be equal on all nodes. Otherwise a leader could still
+   * rely on its lease when the voters are already free to elect another leader.
    */
   readonly lease: { readonly leaseMs: number; readonly promiseMs: number };
   /** Chooses the first replicas of each group. */
   readonly place: (nodes: readonly PlacedNode[], settings: ClusterSettings) => readonly (readonly NodeId[])[];
   /** Whether `node` is a member of a group that this node belongs to. */
   readonly isInGroup: (node: NodeId) => boolean;
-  /** What runs on this node. */
+  /** The version and feature level of this node's software. */
   readonly program: Program;
 }
 
@@ -93,37 +93,41 @@ export interface PlacedNode extends Pick<NodeFact, "address" | "labels"> {
 /** The maximum number of alternative addresses of a node. */
 const ALTERNATIVES_MAX = 4;
 
-/** From the hello of a node. */
+/** What a node has announced in its hello, the first message of a peer connection. */
 type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly program: Program };
 
 /**
- * The nodes of the cluster, and which connections may speak for them. The command line lists the initial
- * members; later the metadata of the system group do. They bind each name to a data directory. So a node that
- * has lost its disk, and with it its votes and acknowledged entries, can't return under its old name.
+ * Knows the nodes of the cluster, and decides which peer connections to admit. At first the command line
+ * lists the members; later the metadata of the system group does. The metadata binds each node's name to one
+ * data directory. So a node that has lost its disk, and with it its votes and acknowledged entries, cannot
+ * return under its old name.
  */
 export class Membership {
   readonly #deps: MembershipDependencies;
   readonly #firstSets: readonly ReplicaSet[];
-  /** From the hellos of admitted nodes, and of this node. */
+  /** What each admitted node, and this node itself, has announced in its hello. */
   readonly #seen = new Map<NodeId, Seen>();
   /** By member that refuses this node: the reason. */
   readonly #refusals = new Map<NodeId, string>();
   /** Addresses that nodes announced, or that changed in the metadata. */
   readonly #movedTo = new Map<NodeId, string>();
   /**
-   * Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the metadata
-   * does not have yet.
+   * By node: its former addresses and those that other members reported, the latest first. Includes nodes
+   * that are not in the metadata yet.
    */
   readonly #alternatives = new Map<NodeId, readonly string[]>();
-  /** Sorted by id; `undefined` after a change. */
+  /** The cache of `#known`, sorted by id. A change resets it to `undefined`. */
   #knownNodes: readonly KnownNode[] | undefined;
   #saved: SavedMetadata;
-  /** The metadata of the state machine. It is old while it replays its log. */
+  /**
+   * The metadata that the system group's state machine has applied. It is outdated during a replay of the
+   * log.
+   */
   #appliedMetadata: ClusterMetadata | undefined;
   #metadata: ClusterMetadata;
-  /** Removed nodes that still hold shards. `undefined`: not known since the start. */
+  /** Removed nodes that still hold replicas, or `undefined` until this node has applied current metadata. */
   #leaving: ReadonlySet<string> | undefined;
-  /** Shut out for good, whatever the metadata says yet. */
+  /** The nodes that a recovery has excluded permanently, even if the metadata does not say so yet. */
   #lost: ReadonlySet<NodeId>;
   /** The feature level that this node has proposed, and that may be committed at any moment. */
   #proposedLevel: FeatureLevel | undefined;
@@ -141,17 +145,17 @@ export class Membership {
   }
 
   /**
-   * The newest known metadata. After a restart the nodes come from the identity file, and may be newer than
-   * the shards.
+   * The newest known metadata. After a restart, the list of nodes comes from the identity file, and may be
+   * newer than the placement of the shards, which comes from the log.
    */
   get metadata(): ClusterMetadata {
     return this.#metadata;
   }
 
   /**
-   * The replicas of each shard. After a restart the node needs a majority to learn the committed ones. Until
-   * then it goes by the first voters in the identity file, so that it can show its shards and serve stale
-   * reads. Empty if the cluster is new to this node.
+   * The replica set of each shard. A restarted node learns the committed sets only once the system group has
+   * a majority. Until then it uses the initial voters from the identity file, so that it can show its
+   * replicas and serve stale reads. Empty if this node has never received the metadata.
    */
   get replicaSets(): readonly ReplicaSet[] {
     return this.#metadata.shards.length > 0 ? this.#metadata.shards : this.#firstSets;
@@ -216,8 +220,8 @@ export class Membership {
   }
 
   /**
-   * Takes over a new address. An announced one counts before the metadata has it: the group may need a
-   * connection to this very node for a majority that can change the metadata.
+   * Records a node's new address. An announced address is used even before it is in the metadata, because the
+   * system group may need that node for the majority that changes the metadata.
    */
   #moved(node: NodeId, address: string): void {
     const before = this.addressOf(node);
@@ -228,8 +232,8 @@ export class Membership {
   }
 
   /**
-   * A node that announces the address in the metadata is reached at the one from the command line, which may
-   * be a private route.
+   * Handles the address in a node's hello. If it equals the address in the metadata, nothing changes: an
+   * address from the command line, which may be a private route, stays in use.
    */
   #noteAnnounced(node: NodeId, address: string): void {
     const fact = this.#metadata.nodes[node];
@@ -247,7 +251,7 @@ export class Membership {
     return this.#lost;
   }
 
-  /** Shuts out nodes for good. They must be saved already. */
+  /** Excludes nodes permanently. The caller must already have saved them in the identity file. */
   shutOut(nodes: readonly NodeId[]): void {
     this.#lost = new Set([...this.#lost, ...nodes]);
   }
@@ -257,8 +261,9 @@ export class Membership {
   }
 
   /**
-   * Takes over the nodes that another member knows. The leader of the system group may have joined while this
-   * node was down. Without its address this node would never receive the new metadata.
+   * Records the addresses of the nodes that another member knows. The leader of the system group may have
+   * joined while this node was down. Without the leader's address, this node would never receive the new
+   * metadata.
    */
   hearOf(clusterId: string, nodes: readonly { readonly id: NodeId; readonly address: string }[]): void {
     if (this.#metadata.clusterId !== "" && clusterId !== this.#metadata.clusterId) return;
@@ -295,8 +300,8 @@ export class Membership {
 
   /**
    * The desired members of a group; `undefined` if the metadata does not say. In the system group all nodes
-   * that are no voters are learners. Removed nodes stay learners until they hold no shard: this is how they
-   * learn of their removal.
+   * that are not voters are learners. A removed node stays a learner until it holds no other replica, so that
+   * it learns of its removal from the log.
    */
   desiredMembers(group: GroupId): Members | undefined {
     const { shards, systemVoters } = this.#metadata;
@@ -329,8 +334,8 @@ export class Membership {
   }
 
   /**
-   * Takes over the metadata of the state machine, which is old while it replays its log. Returns whether
-   * there is any.
+   * Adopts the metadata that the system group has applied, which is outdated during a replay of the log.
+   * Returns `false` if the cluster has not been bootstrapped in that metadata.
    */
   learn(metadata: ClusterMetadata): boolean {
     if (metadata.clusterId === "") return false;
@@ -343,10 +348,11 @@ export class Membership {
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
-      // With --peers, a restored backup must not fall back to the addresses of its originals.
+      // Keep an address from --peers, and do not remember the former one: a node that was restored from a
+      // backup must not connect to the nodes of the original cluster.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
-      // A node that has joined replays old metadata, which may not have a node yet, and then its former
-      // address.
+      // After joining, this node replays old metadata, in which another node may be missing or have an
+      // outdated address. So keep the previous address as an alternative.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
@@ -361,8 +367,8 @@ export class Membership {
   }
 
   /**
-   * `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier
-   * users are outdated.
+   * Whether the users in the metadata are current. On a node that has joined, they are outdated until it has
+   * replayed the system group's log up to its own admission.
    */
   get knowsUsers(): boolean {
     const { clusterId, nodes, version } = this.#metadata;
@@ -377,7 +383,8 @@ export class Membership {
   #keep(metadata: ClusterMetadata): void {
     const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = metadata;
     const known = this.#saved;
-    // The response to a join is newer than the log entries before the admission.
+    // While this node replays entries from before its admission, keep the requirements from the response to
+    // its join request, which are newer.
     const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
     const isSame =
       clusterId === known.clusterId &&
@@ -420,8 +427,8 @@ export class Membership {
   }
 
   /**
-   * What runs on the nodes that receive the log of the system group: members, and removed nodes that still
-   * hold shards.
+   * The software versions of the nodes that receive the system group's log: the members, and removed nodes
+   * that still hold replicas.
    */
   get programs(): KnownPrograms {
     const { nodes, programs } = this.#metadata;
@@ -442,7 +449,9 @@ export class Membership {
     return command;
   }
 
-  /** This node does not lead the system group, so it proposes no feature level. */
+  /**
+   * To be called when this node does not lead the system group, and so has no proposal of a feature level.
+   */
   forgetProposedLevel(): void {
     this.#proposedLevel = undefined;
   }
@@ -471,8 +480,8 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // The first release stops with this message if the error is WRONG_CLUSTER. After other errors it would
-    // try again for ever.
+    // Use WRONG_CLUSTER, because a node of the first release then stops and prints the message. After any
+    // other error it would retry forever.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -499,7 +508,8 @@ export class Membership {
         `the data directory of ${hello.node} belongs to cluster ${hello.clusterId}, that of ${self} to cluster ${clusterId}`,
       );
     }
-    // Before the metadata binds the node to a data directory, the first admitted hello does.
+    // The incarnation identifies a node's data directory. Until the metadata has recorded it, the one from
+    // the node's first admitted hello counts.
     const { bootstrap } = this.#deps;
     const known =
       incarnations[hello.node] ??
@@ -526,7 +536,8 @@ export class Membership {
   }
 
   /**
-   * Why a node that is not in the metadata can't connect. If it may belong to the cluster, it can try again.
+   * Returns the error for a peer that is not in the metadata. The error is retryable if the peer may belong
+   * to this cluster.
    */
   refusalOf(hello: PeerHello): { readonly error: ErrorName; readonly message: string } {
     const { node, clusterId } = hello;
@@ -548,14 +559,14 @@ export class Membership {
   }
 
   /**
-   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, runs on
-   * a copy of a member's directory, or so many members refuse it for its data or its cluster that the others
-   * are no majority.
+   * Records that the node `by` has refused this node. Returns the reason if the refusal is final. It is final
+   * if this node was removed, if it runs on a copy of a member's data directory, or if the members that have
+   * not refused it are no longer a majority.
    */
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
     if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
-    // A copy must not wait for a chance to take the place of its original.
+    // A node on a copied data directory must stop at once, or it might later take the original node's place.
     if (error === "WRONG_INCARNATION" && this.#metadata.clusterId !== "")
       return `${by} refuses this node: ${message}`;
     this.#refusals.set(by, message);
@@ -596,7 +607,7 @@ export class Membership {
       id,
       { address, labels, state: "member", successor: "" },
     ]);
-    // This node may vote, so it has recorded all initial members.
+    // A node votes only after it has recorded the incarnations of all initial members, so none is missing.
     const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
     const offerOf = (id: NodeId) => (id === self ? offerIn(this.hello()) : bootstrap.offerOf(id));
     const layout = initialLayout(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));
@@ -642,7 +653,7 @@ export class Membership {
       : { error: "WRONG_INCARNATION", message: wipedMessage(node, incarnation, bound) };
   }
 
-  /** The answer to a node that has joined; `undefined` until the metadata has it. */
+  /** Returns the response to a join request, or `undefined` until the node is in the metadata. */
   joined({ node, incarnation, address }: Join): JoinedCluster | undefined {
     const { clusterId, settings, nodes, incarnations } = this.#metadata;
     const fact = nodes[node];

@@ -35,7 +35,7 @@ export interface ReconcilerDependencies {
   readonly directory: PeerDirectory;
   readonly peers: Pick<Peers, "membersChanged" | "report">;
   readonly gossip: Pick<ClusterGossip, "membersChanged">;
-  /** The cluster metadata has changed, and this node follows it now. */
+  /** Called after this node has adapted its connections and replicas to new cluster metadata. */
   readonly onMetadataChanged: () => void;
 }
 
@@ -46,7 +46,7 @@ export interface ReconcilerDependencies {
  */
 export class Reconciler {
   readonly #deps: ReconcilerDependencies;
-  /** The metadata that this node follows already. */
+  /** The metadata at the last call of `followMetadata`. */
   #followed: ClusterMetadata | undefined;
   #ledSystemGroup = false;
 
@@ -106,20 +106,23 @@ export class Reconciler {
     this.#followed = membership.appliedMetadata;
     directory.update(membership);
     peers.membersChanged();
-    // Gossip also watches removed nodes that still hold data: placement must know whether they can pass it
-    // on.
+    // Gossip also watches removed nodes that still hold data: placement must know whether they are alive to
+    // send that data to other nodes.
     gossip.membersChanged(membership.connected.map(({ id }) => id));
     replicas.follow();
   }
 
-  /** Records the members of shards as their leaders report them. Only the leader of the system group does. */
+  /**
+   * Proposes the members that the leaders of groups have reported. Does nothing unless this node leads the
+   * system group.
+   */
   recordReports(reports: readonly ConfigurationReport[]): void {
     if (this.#deps.host.systemReplica.isLeader) this.#propose({ kind: "reportMembers", reports });
   }
 
   /**
-   * Older nodes can't read the command that raises the feature level. So the leader first applies its whole
-   * log, which may admit one.
+   * Proposes a higher feature level if all nodes support it. An older node could not read that command. So
+   * the leader first applies its whole log, because a pending entry may admit an older node.
    */
   #proposeLevel(): void {
     const { host, membership } = this.#deps;

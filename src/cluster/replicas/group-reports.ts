@@ -16,12 +16,12 @@ const LATER_TERM_MS = 10_000;
 /** Tells the system group about the groups that this node leads. */
 export class GroupReports {
   readonly #deps: ReportDependencies;
-  /** By first shard: the last report of its members, and its time. */
+  /** By first shard: the log index, term and time of the group's last report. */
   readonly #reported = new Map<
     ShardId,
     { readonly index: number; readonly term: number; readonly atMs: number }
   >();
-  /** By first shard: the last term in which this node led it, and since when. */
+  /** By first shard: the last term in which this node led the group, and since when. */
   readonly #led = new Map<ShardId, { readonly term: number; readonly sinceMs: number }>();
   /** The last time that all replicas were checked for reports. */
   #checkedAllMs = Number.NEGATIVE_INFINITY;
@@ -31,12 +31,12 @@ export class GroupReports {
   }
 
   /**
-   * The members, ranges and pins of the groups that this node leads, where the metadata differs. A report
-   * that was lost is repeated after a while.
+   * Returns a report for each group that this node leads and whose members, range or pin differ from the
+   * metadata. A report that was lost is repeated after a while.
    *
-   * Unchanged members are reported once per term, after some time. A change that was never committed may have
-   * left a replica on a node that takes itself for a member. Only a report of a newer term tells that node
-   * that it never became one.
+   * Unchanged members are reported once per term, after some time. The reason is that a membership change
+   * that was never committed may have left a replica on a node that believes it is a member. Only a report
+   * from a newer term proves to that node that the change was lost.
    */
   take(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;

@@ -45,7 +45,7 @@ import { SYSTEM_READER } from "../system/system-requests.ts";
 
 export interface ReplicasDependencies {
   readonly env: Pick<Env, "clock" | "random" | "log">;
-  /** Stamps the entries of the log. */
+  /** Provides the timestamps of log entries. */
   readonly clock: ClusterClock;
   readonly self: NodeId;
   /** Where clients reach this node: `host:port`. */
@@ -60,7 +60,7 @@ export interface ReplicasDependencies {
   readonly feedSizes: FeedSizes;
   /** The maximum number of bytes of snapshots that this node sends in a second. */
   readonly sendBytesPerSecond: number;
-  /** Leases need it. */
+  /** Detects that the machine was suspended, which ends all leases. */
   readonly pauses: PauseDetector | undefined;
   readonly engine: Engine;
   readonly logStore: LogStore;
@@ -77,11 +77,14 @@ export interface ReplicasDependencies {
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   readonly limits: LimitSettings;
-  /** The same shards' data of leaderless keyspaces. */
+  /** The service for leaderless keyspaces, whose data lives on the voters of the same groups. */
   readonly leaderless: Pick<LeaderlessService, "hasMerged" | "isSynced" | "prepareShard">;
-  /** Whether the metadata is durable on this node. A replica can't be recovered without it. */
+  /**
+   * Whether the metadata is durable on this node. After a restart, replicas cannot be opened without the
+   * metadata.
+   */
   readonly isMetadataSaved: () => boolean;
-  /** What runs on this node. */
+  /** The version and feature level of this node's software. */
   readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly fail: (error: Error) => void;
@@ -89,7 +92,7 @@ export interface ReplicasDependencies {
 
 /** The size of the buffers for log entries that this node proposes. */
 const SLAB_BYTES = 256 * 1024;
-/** The unused snapshot budget of this many ticks may be sent at once. */
+/** Unused bandwidth for snapshots accumulates for at most this many ticks. */
 const BURST_TICKS = 2;
 
 /** Assembles replicas, and owns the parts that all replicas of a node share. */
@@ -146,7 +149,7 @@ export class ReplicaFactory {
     });
   }
 
-  /** `machine`: `undefined` for the system group. */
+  /** Builds the replica of a group. `machine` is `undefined` for the system group. */
   build(group: GroupId, machine: KeyValueMachine | undefined, meta: GroupMeta, floor: LogFloor): Replica {
     const { engine, logStore, systemMachine, host, env, self, timings, stats, fail, leaderless } = this.#deps;
     return Replica.recover(
@@ -161,7 +164,8 @@ export class ReplicaFactory {
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
         budget: host.budget,
-        // The system group writes little, and the cluster must be able to move load away from a slow node.
+        // The system group is never throttled: it writes little, and the cluster needs it to move load away
+        // from a slow node.
         pacer: machine && host.pacer,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,
@@ -241,7 +245,10 @@ export class ReplicaFactory {
   }
 }
 
-/** Asks about all shards even after a `false`, because the question starts their synchronization. */
+/**
+ * Whether `ask` is true for all shards of the group. It calls `ask` for every shard, even after a `false`,
+ * because each call starts the synchronization of that shard's leaderless data.
+ */
 function holdsForAll(machine: KeyValueMachine | undefined, ask: (shard: ShardId) => boolean): boolean {
   return machine === undefined || !shardsIn(machine.data.shards).map(ask).includes(false);
 }

@@ -4,7 +4,7 @@ import type { DiskReads } from "../../storage/table/disk-reads.ts";
 
 const WINDOW_MS = 60_000;
 const SAMPLE_MS = 1000;
-/** A few reads in flight are normal for data larger than memory. */
+/** The disk counts as busy from this many reads in flight. Fewer are normal for data larger than memory. */
 const BUSY_READS_MIN = 8;
 
 type ReadCounts = Pick<DiskReads, "inFlight" | "queued" | "fetches" | "blockingReads" | "unsupportedReads">;
@@ -20,7 +20,7 @@ interface Sample {
 }
 
 /**
- * Turns the counters of disk reads and of held writes into figures for the last minute, so that a single
+ * Turns the counters of disk reads and of throttled writes into figures for the last minute, so that a single
  * status shows a lasting load.
  */
 export class DiskLoadMonitor {

@@ -34,15 +34,16 @@ export class ApplyLookAhead {
   }
 
   /**
-   * Whether the entry `entries[at]` can be applied now. `proposed`: its commands, if this node has proposed
-   * it.
+   * Whether the entry `entries[at]` can be applied now. If this node proposed the entry, `proposed` holds its
+   * commands.
    */
   isReady(entries: readonly Entry[], at: number, proposed: readonly LogCommand[] | undefined): boolean {
     const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // The leader has just read the values, or keeps the pages decoded. Only the latter may have left the
-    // caches.
+    // If this node proposed the entry, it has just read the values, so they are cached. The exception is a
+    // page that it keeps in decoded form: the stored page may have left the caches, so check if reads have
+    // missed lately (`isCold`).
     if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {
@@ -67,7 +68,10 @@ export class ApplyLookAhead {
     return commands;
   }
 
-  /** `undefined`: the entry has no commands, or applying it must report that they are invalid. */
+  /**
+   * Returns `undefined` if the entry has no commands or is malformed. Applying a malformed entry reports the
+   * error.
+   */
   #decode(entry: Entry): readonly LogCommand[] | undefined {
     if (entry.kind !== "commands") return undefined;
     const reader = this.#reader;

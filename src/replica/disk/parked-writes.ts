@@ -10,26 +10,27 @@ interface Write extends ParkedRequest {
   readonly isExempt?: boolean;
 }
 
-/** The waits of parked writes, by their arrival. */
+/** What each parked write waits for, by its `arrival` number. */
 type Waits = Map<number, Wait>;
 
 /**
- * A write of keys is also listed under the first name, and a `clear` under the second. Each waits for the
- * other.
+ * Pseudo keys that order a `clear` relative to the other writes of its keyspace. A parked write of keys is
+ * listed under `ANY_KEY`, which a later `clear` checks. A parked `clear` is listed under `ALL_KEYS`, which
+ * later writes of keys check.
  */
 const [ANY_KEY, ALL_KEYS] = [" any", " all"];
 
 /**
  * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send
- * several writes of a key without waiting for the responses, so the later ones wait here too. A Redis
- * connection orders its calls by itself.
+ * several writes of a key without waiting for the responses, so later writes of a parked write's key are
+ * parked too, to keep their order. A Redis connection orders its calls by itself.
  */
 export class ParkedWrites<Queued extends Write> {
   bytes = 0;
   /** The number of writes that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
   limitedCount = 0;
   readonly #parked: Parked<Queued>;
-  /** By `namesOf`. */
+  /** The parked writes of each key. `namesOf` builds the keys of this map. */
   readonly #byKey = new Map<string, Waits>();
 
   constructor(wake: () => void) {
@@ -44,7 +45,7 @@ export class ParkedWrites<Queued extends Write> {
     return this.#parked.hasReady;
   }
 
-  /** The wait of an earlier write that this one must not overtake. */
+  /** If `write` must not overtake an earlier parked write, returns what that earlier write waits for. */
   waitBefore({ request, arrival }: Write): Wait | undefined {
     if (this.#byKey.size === 0) return undefined;
     for (const name of namesOf(request, ALL_KEYS, ANY_KEY)) {
@@ -85,7 +86,10 @@ export class ParkedWrites<Queued extends Write> {
   }
 }
 
-/** The names of a write within its keyspace: those of its keys and `withKeys`, or `ofClear` for a `clear`. */
+/**
+ * Returns the keys of `#byKey` for a write, each prefixed with the keyspace. A `clear` has only the pseudo
+ * key `ofClear`. Any other write has its own keys and the pseudo key `withKeys`.
+ */
 function namesOf(request: GroupWrite, withKeys: string, ofClear: string): readonly string[] {
   const keys = nativeKeysOf(request).map((key) => `:${nameOfBytes(key)}`);
   const names = request.kind === "clear" ? [ofClear] : keys.length > 0 ? [...keys, withKeys] : [];

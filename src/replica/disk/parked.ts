@@ -23,12 +23,15 @@ export const ON_DISK = errorResponse(
 );
 
 /**
- * After this many runs with a miss, work waits for the disk. So it ends, whatever it reads and whatever the
- * caches drop.
+ * After this many runs that missed the cache, a request reads from the disk synchronously. This guarantees
+ * that it finishes, even if the caches keep dropping its data.
  */
 export const MISSED_RUNS_MAX = 16;
 
-/** The count of runs with a miss after one more, whose wait is over. */
+/**
+ * Returns the new number of missed runs once `wait` is over. After a failed fetch it returns the maximum, so
+ * that the next run reads synchronously.
+ */
 export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
   return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
 }
@@ -50,7 +53,10 @@ const NONE: readonly never[] = [];
 export class Parked<Request extends ParkedRequest> {
   count = 0;
   readonly #wake: () => void;
-  /** The first request of each wait has missed. The others are held back behind it. */
+  /**
+   * The requests of each wait. The first one needs the data; the others are parked only so that they do not
+   * overtake it.
+   */
   readonly #waiting = new Map<Wait, Request[]>();
   #over: Wait[] = [];
 

@@ -10,7 +10,7 @@ import type { GroupData } from "../state/group-data.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "../write/overlay.ts";
 
-/** While no read has missed lately, only this many of the items are tried. */
+/** If no read has missed the cache lately, `prefetch` first tries only this many items as a sample. */
 const SAMPLES = 4;
 /**
  * A prefetch ends after it has found this many bytes in memory, because the work may need only the first of
@@ -21,8 +21,8 @@ const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
 /**
- * Calls `read` for the items, with lookups that do not wait for the disk. It returns the bytes that it has
- * found.
+ * Calls `read` for the items. A lookup that misses the cache starts a fetch instead of waiting for the disk.
+ * `read` returns the value that it found, whose size counts towards `FOUND_BYTES_MAX`.
  */
 export function prefetch<Item>(
   data: GroupData,
@@ -36,7 +36,7 @@ export function prefetch<Item>(
       try {
         bytes += read(items[at]!)?.length ?? 0;
       } catch (error) {
-        // The work will meet a damaged table too, and report it.
+        // Ignore other errors, such as a damaged table: the real read will get the same error and report it.
         if (error !== MISSED) return;
       }
     }
@@ -48,8 +48,8 @@ export function prefetch<Item>(
 }
 
 /**
- * Prefetches the keys of a request that has missed one of them. It then needs a few runs, and not one for
- * each key.
+ * Prefetches all keys of a request after one of them has missed the cache. Otherwise the request might run
+ * again once for each key.
  */
 export function prefetchKeys(
   data: GroupData,
@@ -60,7 +60,8 @@ export function prefetchKeys(
   if (keys.length < 2) return;
   prefetch(data, keys, ({ key, isBlind, token }) => {
     const shard = scope.shardOf(key);
-    // A write reads the value that it replaces only if that may have pages or a deadline, or is counted.
+    // A blind write, such as SET, reads the old value only if that value may have pages or a deadline, or if
+    // the size of the keyspace is being counted.
     const readsOld =
       data.withDependents.has(keyspaceShardOf(shard, keyspace)) ||
       data.counters.find(shard, keyspace) !== undefined;

@@ -3,8 +3,7 @@ import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import { MISSED_RUNS_MAX, missedRunsAfter } from "./parked.ts";
 
 /**
- * The state of recurring work that cannot be rolled back, and so starts each step only once its data is in
- * memory.
+ * Delays recurring work that cannot be rolled back, such as applying entries, until its data is in memory.
  */
 export class PrefetchingWork {
   readonly #disk: DiskReads | undefined;
@@ -22,7 +21,9 @@ export class PrefetchingWork {
     return this.#wait?.isOver === false;
   }
 
-  /** Calls `prefetch`, and returns whether the step may start. If not, try again when `isWaiting` is over. */
+  /**
+   * Calls `prefetch`, and returns whether the work may start. If not, call again once `isWaiting` is false.
+   */
   mayStart(prefetch: () => void): boolean {
     this.#missedRuns = this.#wait === undefined ? 0 : missedRunsAfter(this.#wait, this.#missedRuns);
     if (this.#missedRuns < MISSED_RUNS_MAX) prefetch();

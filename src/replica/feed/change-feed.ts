@@ -35,19 +35,22 @@ export interface ChangeFeedDependencies {
   readonly logStore: Pick<LogStore, "group">;
   readonly history: () => string;
   readonly sizes: FeedSizes;
-  /** How long ago a leader was last known to have all committed entries. */
+  /** The time since a leader was last known to have applied all committed entries. Infinite on a follower. */
   readonly ageMs: (replica: Replica) => number;
   readonly authorize: (request: Changes) => ErrorResponse | undefined;
 }
 
 /**
- * Idle watchers get a new position this often. It bounds how much of the log they must read again after a
- * failover.
+ * Idle watchers get a new position this often. The interval bounds how much of the log they must read again
+ * after a failover.
  */
 const WAIT_MS_MAX = 2500;
-/** All requests of a group share the earliest deadline, so one client must not make it arbitrarily short. */
+/**
+ * The minimum wait. All waiting requests of a group are answered at the earliest of their deadlines, so one
+ * client must not be able to choose a very short wait.
+ */
 const WAIT_MS_MIN = 100;
-/** A leader that has not heard a majority for this long may have been replaced. */
+/** A leader that has not heard from a majority for this long may have been replaced. */
 const AGE_MS_MAX = 2000;
 const COST_PER_TURN = 512 * 1024;
 const RESPONSE_COST = 2048;
@@ -62,7 +65,7 @@ export class ChangeFeed {
   readonly #pages: LogPages;
   /** By the first shard of the group. */
   readonly #waiting = new Map<ShardId, WaitingReads>();
-  /** The reads that get a page in turn. */
+  /** The reads that are ready for a page of changes, in the order in which they are served. */
   readonly #ready = new Set<FeedRead>();
   #isScheduled = false;
 
@@ -120,7 +123,10 @@ export class ChangeFeed {
     if (this.#ready.size > 0) this.#schedule();
   };
 
-  /** Responds, or makes the read wait. Returns the cost. */
+  /**
+   * Responds to the read, or makes it wait for changes. Returns the work done, in the unit of
+   * `COST_PER_TURN`.
+   */
   #serve(read: FeedRead): number {
     const { request, replica, from } = read;
     const { logStore, history, log } = this.#deps;
@@ -183,7 +189,8 @@ export class ChangeFeed {
       this.#waiting.set(first, waiting);
     }
     waiting.add(read, this.#deps.clock.nowMs());
-    // Only an entry advances the time up to which such a group is complete.
+    // In a group that takes part in transactions across groups, only a new entry advances the time up to
+    // which the feed is complete (`#nextTimeMs`). So propose an empty entry for a waiting backup.
     const { replica, request } = read;
     if (
       request.filters === undefined &&
@@ -194,25 +201,27 @@ export class ChangeFeed {
   }
 
   /**
-   * The earliest time that a change after the page can have. A part of a transaction across groups has the
-   * time of its commit, which is before that of its entry, but neither before its first lock nor before the
-   * commit of the group's previous part.
+   * Returns the earliest time that a change after `page` can have. A change that belongs to a transaction
+   * across groups has the time of the commit, which is earlier than the time of its entry. But the commit is
+   * never earlier than the transaction's first lock, nor than the previous commit that this group applied.
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
     const { locks, machine, logTimeMs } = replica;
     const locksChangedMs = machine?.locks.changedMs;
     const isAtEnd = page.next.index > replica.appliedIndex;
-    // The locks at the end of the page are unknown if they have changed since, or if some of its shards have
-    // left the group.
+    // Fall back to the last commit time if it is unknown which locks were held at the end of the page. That
+    // is the case if the locks have changed since, or if a split has moved some of the shards.
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
     const timeMs = Math.min(
       isAtEnd ? logTimeMs : page.timeMs,
       locks.held?.sinceMs ?? Number.POSITIVE_INFINITY,
     );
-    // The clock of the next leader may be behind. That only misdates a local write, but it would divide a
-    // transaction.
+    // An idle leader may report the current time, although the next leader's clock may be behind. That error
+    // only misdates a write within one group, but it could put the parts of a transaction across groups on
+    // both sides of the reported time. So a group that has ever heard from a coordinator reports only its log
+    // time.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
     return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
   }

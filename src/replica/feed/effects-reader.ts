@@ -9,8 +9,8 @@ import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
  * Receives the mutations of each committed record in log order, on every replica, just before they are
- * applied to `data`. So no consumer sees an uncommitted write, a retry or a failed condition. `isOwn`: this
- * node proposed the record. The bytes are borrowed.
+ * applied to `data`. So no consumer sees an uncommitted write, a retry or a failed condition. `isOwn` says
+ * whether this node proposed the record. The bytes are borrowed.
  */
 export type EffectsReader = (
   mutations: readonly Mutation[],
@@ -23,8 +23,8 @@ export type EffectsReader = (
 const NO_KEY = new Uint8Array(0);
 
 /**
- * Turns committed effects into keyspace events, and keeps the deadlines for the `expired` events of legacy
- * keys current.
+ * Turns committed effects into keyspace events. It also passes each mutation to `ExpiringKeys`, which tracks
+ * the deadlines of legacy keys in order to send their `expired` events.
  */
 export function keyEventReader(
   observer: KeyObserver,
@@ -50,13 +50,17 @@ export function keyEventReader(
       } else if (mutation.kind === "clear")
         events.push({ shard, keyspace, key: NO_KEY, name: FLUSH_EVENT, revision, isOwn });
     }
-    // Without a revision, a reader could not recognize the copies of other replicas.
+    // Subscribers use the revision to drop the duplicates that other replicas report. A legacy record has no
+    // revision, so only the node that proposed it reports its events.
     if (revision === 0 ? isOwn : revision > data.revision)
       observer.applied(data.shards, data.revision, revision, events);
   };
 }
 
-/** The result tells for each mutation of one record, in order, whether it creates its key. */
+/**
+ * Returns a function that tells whether a mutation creates its key. Call it for the mutations of one record,
+ * in order.
+ */
 function newKeyDetector(data: Pick<GroupData, "get">, timeMs: number): (mutation: KeyMutation) => boolean {
   const exists = new Map<string, boolean>();
   return ({ kind, shard, keyspace, key }) => {

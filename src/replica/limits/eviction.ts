@@ -12,8 +12,8 @@ export interface Choice {
 }
 
 /**
- * A leader's evictions. One is pending at a time, because the counters show only applied entries. The
- * keyspaces take turns.
+ * Chooses the keys that a leader evicts. Only one eviction is in flight at a time, because the size counters
+ * reflect only applied entries. The keyspaces are served round-robin.
  */
 export class Eviction {
   readonly #limits: GroupLimits;
@@ -42,8 +42,8 @@ export class Eviction {
   }
 
   /**
-   * Does a short step. Returns the keys to evict once they are chosen and in memory. The caller must then
-   * call `proposed`.
+   * Does one slice of the search for keys to evict. Returns the keys once they are chosen and in memory; the
+   * caller must then call `proposed`.
    */
   next(): Choice | undefined {
     const due = this.#due();
@@ -66,7 +66,10 @@ export class Eviction {
     return choice;
   }
 
-  /** `index`: the entry that frees `bytes`; `undefined`: all victims were spared. */
+  /**
+   * Records that the entry at `index` will free `bytes`. `index` is `undefined` if none of the chosen keys
+   * could be evicted.
+   */
   proposed({ limited }: Choice, index: LogIndex | undefined, bytes: number): void {
     if (index === undefined) this.#resting.add(limited);
     else this.#pending = { limited, index, bytes };
@@ -87,7 +90,7 @@ export class Eviction {
     this.applied(appliedIndex);
   }
 
-  /** The leadership has changed. */
+  /** To be called when the leadership changes. */
   reset(): void {
     this.#choice = undefined;
     this.#pending = undefined;

@@ -26,20 +26,23 @@ export const SETTINGS_AGE_MS_MAX = 2000;
 
 /** What the groups of a node share. */
 export interface LimitSettings {
-  /** A change replaces the map. */
+  /** The size limits. The map is replaced when a limit changes, so it can be compared by identity. */
   readonly limits: () => SizeLimits;
   /**
-   * Whether the node has heard from the system group lately. Otherwise an operator may have raised or removed
-   * a limit.
+   * Whether the node has heard from the system group lately. If not, it must not evict, because an operator
+   * may have raised or removed a limit.
    */
   readonly areCurrent: () => boolean;
   readonly random: Random;
-  /** For statistics. */
+  /** These two callbacks count refused writes and evictions for the statistics. */
   readonly refused: (keyspace: KeyspaceId | undefined) => void;
   readonly evicted: (keyspace: KeyspaceId | undefined) => void;
 }
 
-/** The shards of a keyspace among those of a group, and their share of it. */
+/**
+ * Returns the shards of the group that can hold keys of the keyspace, and the fraction of the keyspace's size
+ * limit that the group gets.
+ */
 export function shareOf(
   group: ShardRange,
   keyspace: KeyspaceId | undefined,
@@ -80,8 +83,8 @@ export class GroupLimits {
   }
 
   /**
-   * Does a short step of the scans that count the keys of a newly limited keyspace. Returns whether more are
-   * needed.
+   * Does one slice of the scans that count the keys of a newly limited keyspace. Returns whether more slices
+   * are needed.
    */
   count(): boolean {
     const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
@@ -89,7 +92,7 @@ export class GroupLimits {
     return false;
   }
 
-  /** Forgets the state of a leader. */
+  /** Discards the state that only a leader needs, and releases the writes that wait for room. */
   reset(): void {
     this.#limits = undefined;
     for (const limited of this.#keyspaces.values()) limited.releaseWrites();
@@ -114,7 +117,7 @@ export class GroupLimits {
     [this.#limits, this.#shards] = [limits, data.shards];
     for (const limited of earlier.values()) limited.releaseWrites();
     data.counters.release((keyspaceShard) => !limits.has(keyspaceAt(keyspaceShard)));
-    // A small keyspace is counted before its next write.
+    // Count one slice now, so that the size of a small keyspace is known before its next write.
     this.count();
     return this.#keyspaces;
   }

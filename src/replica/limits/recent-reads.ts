@@ -6,15 +6,15 @@ import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 const SLOT_BITS = 20;
 
 /**
- * When the keys of evicting keyspaces were last read on this node, in revisions of their groups. The table
- * has a fixed size of 6 MiB, so a read may replace the record of another key. That key then counts as last
- * used at its last write.
+ * A hash table of when each key of an evicting keyspace was last read on this node. Time is measured in
+ * revisions of the key's group. The table has a fixed size of 6 MiB, so a read may overwrite the cell of
+ * another key. That other key then counts as last used at its last write.
  */
 export class RecentReads {
   readonly #limits: () => SizeLimits;
   /**
-   * By slot: the rest of the key's hash plus one, and the lower 32 bits of the revision. Allocated at the
-   * first read.
+   * The low bits of a key's hash select a cell. The cell holds the remaining bits plus one (0 means empty),
+   * and the low 32 bits of the revision. Allocated at the first read.
    */
   #table: { readonly fingerprints: Uint16Array; readonly revisions: Uint32Array } | undefined;
 
@@ -27,7 +27,7 @@ export class RecentReads {
     return limits.size > 0 && (limits.get(keyspace)?.whenFull ?? "refuse") !== "refuse";
   }
 
-  /** `revision`: the current one of the key's group. */
+  /** Records a read of the key. `revision` is the current revision of the key's group. */
   record(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, revision: number): void {
     this.#table ??= {
       fingerprints: new Uint16Array(1 << SLOT_BITS),
@@ -38,7 +38,10 @@ export class RecentReads {
     this.#table.revisions[slotOf(hash)] = revision;
   }
 
-  /** The revision at the last read of a key; 0: unknown. `revision`: the current one. */
+  /**
+   * Returns the group's revision at the last read of the key, or 0 if unknown. `revision` is the group's
+   * current revision.
+   */
   lastRead(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, revision: number): number {
     const hash = hashOf(shard, keyspace, key);
     if (this.#table?.fingerprints[slotOf(hash)] !== fingerprintOf(hash)) return 0;

@@ -61,17 +61,17 @@ export class LockTable {
   }
 
   /**
-   * No batch has begun or ended in the group after this log time. `undefined`: the group has never heard of a
-   * coordinator.
+   * The last log time at which a batch began or ended in this group, or `undefined` if the group has never
+   * heard from a coordinator.
    */
   get changedMs(): number | undefined {
     return this.#shards && Math.max(...Array.from(this.#shards.values(), ({ sinceMs }) => sinceMs));
   }
 
   /**
-   * Whether the shard has neither finished the batch nor seen a later one. Otherwise the request is a late or
-   * repeated one, and must be ignored: a lock would never be released, and a finish would apply its writes
-   * twice.
+   * Whether the shard has neither finished the batch nor seen a later one. If it has, the batch's request is
+   * late or repeated, and must be ignored: a late `lockKeys` would take locks that are never released, and a
+   * repeated `finishBatch` would apply its writes twice.
    */
   accepts(shard: ShardId, id: BatchId): boolean {
     const locks = this.#shards?.get(shard);
@@ -106,7 +106,10 @@ export class LockTable {
     return this.#hashesIn(shard, keyspace) === null;
   }
 
-  /** The leader logs a `lock` or an `unlock` only for shards that accept its batch. */
+  /**
+   * Applies a `lock` or an `unlock`. It need not check `accepts`, because the leader did before it logged the
+   * command.
+   */
   apply(command: BatchCommand, timeMs: number): void {
     if (command.kind === "lock") {
       for (const { shard, keyspace, hashes } of command.locks) {

@@ -70,8 +70,8 @@ export interface OpenEntry {
 }
 
 /**
- * The leader creates this object at the first request of a coordinator. It starts from the applied lock
- * table, so all earlier entries that change locks must be applied by then.
+ * The leader's side of the coordinator's requests, created at the first such request. It copies the applied
+ * lock table, so all earlier entries that change locks must be applied before it is created.
  */
 export class Participant {
   /** The lock table as it will be once the pending entries are applied. */
@@ -89,8 +89,8 @@ export class Participant {
    * values include.
    */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
-    // This request has overtaken the finish of the previous batch, which may be committed. The coordinator
-    // asks again.
+    // The previous batch still holds locks here: this request has overtaken its `finishBatch`. That batch may
+    // be committed, so its locks must stay. Return no results, and the coordinator will retry.
     if (this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
     const locks = new Map<
       number,
@@ -126,9 +126,9 @@ export class Participant {
 
   /**
    * Reads pages or scans under locks that the batch already holds, which needs no log entry. This node may
-   * have been deposed without knowing it, and the new leader may have changed the data before it locked them.
-   * So the lock must be applied on this replica: only that proves that the replica has all writes that came
-   * before the lock.
+   * have been deposed without knowing it, and the new leader may have changed the data before it granted the
+   * locks. So the lock must be applied on this replica: only that proves that the replica has all writes that
+   * came before the lock.
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
@@ -200,7 +200,7 @@ export class Participant {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
       // Delete an expired key now: regular expiry skips locked keys, so it would hardly ever reach a key that
-      // one batch after another locks. A key that is already locked must stay, because the batch may have
+      // consecutive batches keep locked. A key that is already locked must stay, because the batch may have
       // seen it before its deadline.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));

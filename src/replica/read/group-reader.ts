@@ -63,10 +63,11 @@ export class GroupReader {
   }
 
   /**
-   * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry
-   * first, either to advance the log time past a key that has expired by the clock, or with the command of
-   * `takePin`. `LOCKED`: the read must wait until locks are released. A stale read ignores them. `ON_DISK`,
-   * only with `mayMiss`: it must run again after the fetches of `DiskReads.takeWait`. `deletedKeysMax`: see
+   * Executes a read. The bytes of the response may be borrowed from the engine. Three results mean that the
+   * read must run again. After `undefined`, the leader must first commit an entry: either one that advances
+   * the log time past a key that has expired by the clock, or the command from `takePin`. After `LOCKED`, the
+   * read must wait until locks are released; a stale read ignores locks. After `ON_DISK`, which requires
+   * `mayMiss`, it must wait for the fetches of `DiskReads.takeWait`. For `deletedKeysMax`, see
    * `readScanPage`.
    */
   read(
@@ -136,7 +137,7 @@ export class GroupReader {
   }
 
   /**
-   * Does a short step of the sorting that the first scan after many writes needs. Returns whether the request
+   * Does one slice of the sorting that the first scan after many writes needs. Returns whether the request
    * can begin without a delay.
    */
   prepareScan(request: ReadRequest): boolean {
@@ -146,7 +147,7 @@ export class GroupReader {
     );
   }
 
-  /** The command that the reads since the last call wait for, if any. */
+  /** Returns the `pin` command to propose, if a read since the last call needs the group to be pinned. */
   takePin(): Pin | undefined {
     const pin = this.#pin;
     this.#pin = undefined;
@@ -154,8 +155,8 @@ export class GroupReader {
   }
 
   /**
-   * The shards whose keys a request reads without a transaction. The later pages of a watch come from a
-   * snapshot.
+   * Returns the shards whose keys the request lists or counts without a transaction, so that the caller can
+   * check them for locks. The later pages of a watch need no check, because they come from a snapshot.
    */
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
     if (request.kind === "scan" && request.shardEnd !== undefined)

@@ -4,8 +4,8 @@ import type { Clock } from "../../env/env.ts";
  * Detects that this machine was suspended. The monotonic clock may stand still then, while the wall clock
  * moves on: a lease measured by the monotonic clock would seem to hold for too long.
  *
- * A wall clock that is set forward looks the same and costs one round of confirmations. A pause is missed if
- * the wall clock stood still too, or was set back at the same moment.
+ * A wall clock that is set forward looks the same and costs only one extra ReadIndex round. A pause is missed
+ * if the wall clock stood still too, or was set back at the same moment.
  */
 export class PauseDetector {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;

@@ -39,10 +39,10 @@ type Dependencies = Pick<
   "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
 >;
 
-/** A read of one key that never takes long, unless the value is long. */
+/** A read of a single key. It is fast unless the value is large. */
 export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>;
 
-/** What reads of all shards may still answer during a turn of the event loop. */
+/** The response bytes that the reads of all groups may still produce in this turn of the event loop. */
 export interface ReadTurn {
   bytesLeft: number;
 }
@@ -58,8 +58,8 @@ interface PostponedRead {
 }
 
 /**
- * It keeps its progress, because batches may follow each other so closely that it could never start again and
- * finish between two.
+ * A read that waits for a lock. It keeps its ReadIndex confirmation, because the coordinator's batches may
+ * follow each other so closely that a read that started again would never finish between two of them.
  */
 interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
@@ -70,14 +70,14 @@ interface ParkedRead extends ParkedRequest {
 }
 
 /**
- * After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted
- * could starve it.
+ * After waiting this many turns for the engine to sort new entries, a scan sorts the rest at once. Otherwise
+ * writes that arrive faster than they are sorted could starve the scan.
  */
 const PREPARATIONS_MAX = 256;
 
 /**
- * After a miss, `answerAtOnce` declines this many calls. A read tries it twice, and each attempt that misses
- * wastes a lookup.
+ * After a cache miss, `answerAtOnce` declines this many calls. It is called twice for each read, and every
+ * call that misses wastes a lookup.
  */
 const SKIPPED_AT_ONCE = 15;
 
@@ -96,18 +96,20 @@ export class ReadPath {
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
-  /** `releases`: see `LockTable.releases`. */
+  /** The reads that wait for locks, and the value of `LockTable.releases` when they began to wait. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #parked: Parked<ParkedRead>;
-  /** The fetches of the last run of a read. */
+  /** The disk fetches that the most recently executed read has started. */
   #lastWait: DiskWait | undefined;
   #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
-  /** On a leader, by member: when it last followed this node in `#followedTerm`. */
+  /**
+   * On a leader: the last time at which each member is known to have followed this node in `#followedTerm`.
+   */
   readonly #heardAtMs = new Map<NodeId, number>();
   #followedTerm = 0;
   #lostRounds = 0;
-  /** Pauses of this machine after which leases were ended. */
+  /** The number of suspensions of this machine that `noticePause` has handled. */
   #pausesSeen = 0;
   /** Reused by all reads. */
   readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
@@ -147,14 +149,14 @@ export class ReadPath {
     return this.#queue.hasUnconfirmed;
   }
 
-  /** Takes a linearizable read, or one that accepts a lease. */
+  /** Queues a linearizable read, or one that accepts a lease. */
   add(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
   }
 
   /**
-   * The response from what this replica has applied. `undefined`: it is long, or must wait for a lock, an
-   * entry or the disk.
+   * Answers a read from the applied state. Returns `undefined` if the response is long, or if the read must
+   * wait for a lock, a log entry or the disk.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (this.#skippedAtOnce > 0) {
@@ -170,8 +172,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers from what this replica has applied: at once, or by `servePostponed` if the response is long.
-   * Returns `false` if such an answer would have to wait and may not.
+   * Answers a stale read from the applied state. A read that is long or needs the disk is answered later; if
+   * `mayWait` is false, such a read is not accepted, and the result is `false`.
    */
   readStale(
     home: ShardId,
@@ -199,7 +201,10 @@ export class ReadPath {
     return true;
   }
 
-  /** A read changes nothing, so an exception concerns only its request. */
+  /**
+   * Executes a read. An exception becomes an error response and does not stop the node, because a read
+   * changes no state.
+   */
   #read(
     home: ShardId,
     request: ReadRequest,
@@ -221,27 +226,30 @@ export class ReadPath {
     }
   }
 
-  /** The age that a response states. */
+  /** The age of the data to report in a response: `ageMs`, clamped to a safe non-negative number. */
   #statedAgeMs(nowMs: number): number {
     return Math.min(Math.max(0, this.ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
   }
 
-  /** At `atMs` or later, the leader had committed the entries up to `commit` and no others. */
+  /** Records that the leader's commit index was `commit` at some time at or after `atMs`. */
   noteCommit(commit: LogIndex, atMs: number): void {
     if (atMs > Number.NEGATIVE_INFINITY) this.#staleness.heard(commit, this.#state.index, atMs);
   }
 
-  /** Says in a leader's message how old its commit index is, if it may not be the newest one. */
+  /**
+   * Adds to a leader's message the age of its commit index, that is, the time since a majority last confirmed
+   * this leader. Followers compute the age of their data from it.
+   */
   withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
     if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
     this.noticePause();
     const nowMs = this.#deps.clock.nowMs();
-    // If the receiver takes the message, it still follows this leader.
+    // Count the receiver as a current follower, because it accepts the message only if it is one.
     const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
     return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
   }
 
-  /** At `atMs` or later, a member followed no newer leader than that of the reply's term. */
+  /** Records from a member's reply that the member still followed this leader at `atMs`. */
   noteReply({ from, term }: AppendReply | HeartbeatReply, atMs: number): void {
     if (this.#core.role !== "leader" || term !== this.#core.term) return;
     if (term !== this.#followedTerm) {
@@ -252,9 +260,10 @@ export class ReadPath {
   }
 
   /**
-   * How old this replica's data may be. A leader knows of everything that was committed until a majority last
-   * followed it, since later another node may have been elected. It must have committed an entry of its own
-   * term (Raft §8), and has to apply what is committed, which waits for its own disk.
+   * Returns an upper bound on the age of this replica's data. Even a leader's data has an age: another node
+   * may have been elected since a majority last confirmed this leader, and committed entries may not be
+   * applied yet. A new leader's commit index counts only once it has committed an entry of its own term (Raft
+   * §8).
    */
   ageMs(nowMs: number): number {
     this.noticePause();
@@ -265,7 +274,9 @@ export class ReadPath {
     return this.#staleness.ageMs(applied, nowMs);
   }
 
-  /** When a majority last followed this leader. `follower` does so now. */
+  /**
+   * Returns the last time at which a majority followed this leader. `follower` counts as following it now.
+   */
   #followedAtMs(nowMs: number, follower?: NodeId): number {
     const { term, membership } = this.#core;
     const { voters, outgoing } = membership.configuration;
@@ -293,7 +304,7 @@ export class ReadPath {
     );
   }
 
-  /** Takes over which read rounds the core confirmed, and which it lost. */
+  /** Updates the queue with the ReadIndex rounds that the Raft core has confirmed or lost. */
   confirm({ reads, lostReadsUpTo }: Output): void {
     // Confirmed rounds first: they stay valid even if this node has lost leadership since.
     for (const { round, index } of reads) this.#queue.granted(round, index);
@@ -304,9 +315,10 @@ export class ReadPath {
   }
 
   /**
-   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the
-   * long responses for which `turn` has nothing left: short ones must not wait behind them. `moveLogTime`
-   * proposes an entry, which gives the log the leader's current time; `undefined`: this node does not lead.
+   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and long
+   * responses once the budget in `turn` is spent, so that short reads do not wait behind them. `moveLogTime`
+   * proposes an entry that advances the log time to the leader's clock. It returns the entry's index, or
+   * `undefined` if this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     this.#serveUnlocked(nowMs, turn, moveLogTime);
@@ -367,7 +379,7 @@ export class ReadPath {
     this.#refuseParked(startedBeforeMs, ON_DISK);
   }
 
-  /** Refuses all reads: the replica is removed. */
+  /** Refuses all waiting reads. To be called when the replica is removed. */
   close(): void {
     this.#queue.submit(() => undefined, notLeader);
     this.#queue.expire(Number.POSITIVE_INFINITY);
@@ -390,8 +402,8 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
-    // Only the leader holds back the next batch for waiting reads, so on any other node the key may never be
-    // free.
+    // Only the leader delays the locks of the coordinator's next batch for waiting reads. On any other node,
+    // the read might never find its key unlocked.
     if (this.#core.role !== "leader") {
       this.#deps.stats.errors++;
       sink.reply(requestId, notLeader());
@@ -424,14 +436,15 @@ export class ReadPath {
     if (late.length > 0) this.#serveLater(late, moveLogTime);
   }
 
-  /** Makes reads wait until an entry has moved the log's time. */
+  /** Makes reads wait until a new entry has advanced the log time. */
   #serveLater(reads: readonly WaitingRead[], moveLogTime: () => LogIndex | undefined): void {
     const index = moveLogTime();
     if (index !== undefined) {
       this.#queue.wait(reads, index);
       return;
     }
-    // The next leader moves the log's time. This node must not answer with keys that expired long ago.
+    // Only a leader can advance the log time. Refuse the reads, because they could return keys that expired
+    // long ago.
     this.#deps.stats.errors += reads.length;
     for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());
   }
@@ -451,7 +464,7 @@ export class ReadPath {
 
   /**
    * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has
-   * expired by the clock but not by the log: an entry has to move the log's time first
+   * expired by the clock but not by the log: an entry has to advance the log time first
    * (`docs/internals/decisions/time-to-live.md`).
    */
   #serve(
@@ -526,7 +539,7 @@ function isScan({ kind }: ReadRequest): boolean {
   return kind === "scan" || kind === "count" || kind === "watchStart";
 }
 
-/** How long the response is, as a measure for the time that it takes. */
+/** Estimates the CPU time of a response, expressed as a number of bytes to copy. */
 function costOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
   if (response.kind === "changes") return ENTRY_BYTES + 4 * response.body.length;

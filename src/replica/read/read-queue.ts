@@ -11,13 +11,13 @@ export interface WaitingRead {
   readonly sink: ReplySink;
   readonly requestId: number;
   readonly startedMs: number;
-  /** How many of its runs have needed data from the disk. */
+  /** The number of times that this read has run and missed the cache. */
   missedRuns?: number;
 }
 
 /**
  * The reads that one confirmation of leadership covers (Raft thesis §6.4). They can be served once `index` is
- * applied; `undefined`: not confirmed yet.
+ * applied. `index` is `undefined` until the round is confirmed.
  */
 interface Round {
   readonly round: number;
@@ -34,8 +34,9 @@ export interface ReadyReads {
 }
 
 /**
- * The reads of a shard that wait: gathered, then in a round until a majority confirms it, then until its
- * index is applied. Reads that accept a lease have their own rounds, which may be confirmed earlier.
+ * The waiting reads of a replica. A read is first gathered with others until `submit`. Then it waits in a
+ * ReadIndex round until a majority confirms the leader, and finally until the round's index is applied. Reads
+ * that accept a lease have their own rounds, which may be confirmed earlier.
  */
 export class ReadQueue {
   #gathered: WaitingRead[] = [];
@@ -67,7 +68,8 @@ export class ReadQueue {
    * reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
-    // Lease reads first: behind an open round they would not be confirmed at once.
+    // Submit the lease reads first. After the other reads have opened a round, they would not be confirmed at
+    // once.
     const byLease = this.#gatheredForLease;
     const byQuorum = this.#gathered;
     let refused = 0;
@@ -92,7 +94,7 @@ export class ReadQueue {
     return 0;
   }
 
-  /** Leadership was confirmed for a round. Its reads can be served once `index` is applied. */
+  /** Records that a round was confirmed. Its reads can be served once `index` is applied. */
   granted(round: number, index: LogIndex): void {
     for (const waiting of this.#rounds) if (waiting.round === round) waiting.index = index;
   }

@@ -11,13 +11,16 @@ import type { GroupData } from "../state/group-data.ts";
 
 /** The times with which a read compares deadlines. */
 export interface ReadTime {
-  /** The last applied entry. */
+  /** The index of the last applied entry. */
   index: number;
   /** Keys with a deadline at or before this log time have expired. */
   logMs: number;
   /** The time that a new entry would get, which is the log time or later. */
   clockMs: number;
-  /** The wall-clock time at `clockMs`. It is earlier while the log is ahead of the wall clock. */
+  /**
+   * The wall-clock time at `clockMs`. It is less than `clockMs` while the log time is ahead of the wall
+   * clock.
+   */
   wallMs: number;
   /** Whether the read must not return a key that has expired by `clockMs` but not by `logMs`. */
   checksClockExpiry: boolean;
@@ -86,12 +89,13 @@ export class ReadTransaction implements Transaction {
     const logMs = this.#logMs;
     const { bank } = this.#data;
     const snapshot = this.#data.snapshot();
-    // The paused command keeps its pages.
+    // A paused command still uses its page buffers, so the pool must not reuse them.
     this.buffers.release();
     const resume = (transaction: Transaction): boolean => {
       if (transaction !== this || keyspace !== this.keyspace || bank !== this.#data.bank) return false;
       this.buffers.release();
-      // The read has waited for the locks of its keys before it took the snapshot.
+      // Ignore locks from now on: the read already waited for the locks on its keys before it took the
+      // snapshot.
       this.scope.respect(undefined);
       this.#snapshot = snapshot;
       this.#logMs = logMs;
@@ -106,8 +110,8 @@ export class ReadTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
-      // The result is discarded. A long read of the hash would pause, and keep its snapshot until it times
-      // out.
+      // A field of the hash may have expired by the clock, so the read will be repeated. Report the key as
+      // missing, because a long read of the hash would pause, and hold its snapshot until it timed out.
       this.metOverdueKey = true;
       return undefined;
     }
@@ -172,7 +176,7 @@ export class ReadTransaction implements Transaction {
   readonly setImportMark = refuseWrite;
   readonly ignoreDeadlines = refuseWrite;
 
-  // Kept collections include pending writes.
+  // Reads do not use the leader's cache of decoded collections, because it includes pending writes.
   findKept(): undefined {}
   keep(): void {}
 

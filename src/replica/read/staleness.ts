@@ -1,22 +1,21 @@
 import type { LogIndex } from "../../../protocol/ids.ts";
 
 /**
- * The age of a follower's data. A leader says how far it had committed at some time; once this replica has
- * applied that much, it has all that was committed by then.
+ * Tracks the age of a replica's data. The leader reports its commit index at some time. Once the replica has
+ * applied that index, it has everything that was committed by that time.
  */
 export class Staleness {
   /** This replica has everything that was committed before this time. */
   #currentAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * What a leader had committed at `#commitAtMs`, as long as it is not applied; `undefined`: nothing is open.
-   */
+  /** The leader's commit index at `#commitAtMs`, or `undefined` once the replica has applied that index. */
   #commit: LogIndex | undefined;
   #commitAtMs = 0;
 
-  /** At `atMs` or later, a leader had committed the entries up to `commit` and no others. */
+  /** Records that the leader's commit index was `commit` at some time at or after `atMs`. */
   heard(commit: LogIndex, applied: LogIndex, atMs: number): void {
     this.#settle(applied);
-    // An open statement is kept: under constant writes each newer one would be open for as long.
+    // Keep an earlier commit index until it is applied. If each newer one replaced it, a replica under
+    // constant writes might never reach the stored index, and its age would keep growing.
     if (this.#commit !== undefined) return;
     this.#commit = commit;
     this.#commitAtMs = atMs;
@@ -29,7 +28,7 @@ export class Staleness {
     return nowMs - this.#currentAtMs;
   }
 
-  /** The clock stood still for an unknown time. */
+  /** Makes the age unknown. To be called when the monotonic clock has stood still for an unknown time. */
   forget(): void {
     this.#currentAtMs = Number.NEGATIVE_INFINITY;
     this.#commit = undefined;

@@ -57,7 +57,7 @@ export class GroupSpace {
    * it sorts the memtable.
    */
   clearInactive(): void {
-    // May hold entries of a damaged part.
+    // Discard the batch, which may hold entries from a damaged part of a snapshot.
     this.#batch = undefined;
     let batch: WriteBatch | undefined;
     for (const shard of shardsIn(this.shards)) {
@@ -86,7 +86,7 @@ export class GroupSpace {
     return this.#engine.snapshot();
   }
 
-  /** Batches an entry for `fill`. */
+  /** Adds a key of a received snapshot to the batch that `fill` writes. */
   add(shard: ShardId, key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     this.#batch ??= this.#engine.newBatch();
     this.#batch.put(this.#keys.in(shard, this.#inactive, key), value, expiresAt, revision, isCollection);

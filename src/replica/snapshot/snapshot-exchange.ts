@@ -21,7 +21,7 @@ export interface ExchangeDependencies {
   /** `undefined` for the system group: its whole state is in the head. */
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
-  /** Builds the head of a snapshot of the shard as it is now. Costly if there are many sessions. */
+  /** Builds the head of a snapshot of the group's current state. Costly if there are many sessions. */
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
 }
@@ -34,11 +34,16 @@ export class SnapshotExchange {
   readonly #deps: ExchangeDependencies;
   readonly #receiver: SnapshotReceiver;
   #senders: SnapshotSender[] = [];
-  /** Members that need a snapshot and wait for the budget, each once. */
+  /**
+   * Members that need a snapshot and wait until `StreamBudget` allows another stream. None is listed twice.
+   */
   #waiting: readonly NodeId[] = [];
   /** Allocated on first use, because most replicas never send a snapshot. */
   #catchUps: Map<NodeId, CatchUp> | undefined;
-  /** Streams begun since the node started. A node never leads the same term again after a restart. */
+  /**
+   * The number of streams begun since the node started, which serves as the stream id. Reusing ids after a
+   * restart is safe, because the node never leads the same term again.
+   */
   #begun = 0;
 
   constructor(deps: ExchangeDependencies) {
@@ -47,9 +52,9 @@ export class SnapshotExchange {
   }
 
   /**
-   * Begins to send the shard as it is now, and ends an earlier stream to the same node: two streams would
-   * take the receiver from each other. If the budget has no room, `tick` begins the stream later. Must be
-   * called when the engine holds exactly the applied entries.
+   * Begins to send a snapshot of the group's current state. Ends an earlier stream to the same node, because
+   * the receiver handles only one, and two would keep interrupting each other. If the budget has no room,
+   * `tick` begins the stream later. Must be called when the engine holds exactly the applied entries.
    */
   begin(to: NodeId, term: Term): void {
     const { self, group, clock, space, sizes, budget, log, send } = this.#deps;
@@ -78,8 +83,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Handles an acknowledgement. Returns the index that the receiver has now, "failed", or `undefined` while
-   * the stream goes on.
+   * Handles an acknowledgement. Returns the snapshot's index if the transfer is complete, "failed" if the
+   * receiver refused it, and otherwise `undefined`.
    */
   acknowledged(ack: SnapshotAck): LogIndex | "failed" | undefined {
     const sender = this.#senders.find((candidate) => candidate.isAnsweredBy(ack));
@@ -147,7 +152,7 @@ export class SnapshotExchange {
     for (const sender of this.#senders) if (sender.to === node) sender.resend();
   }
 
-  /** Ends all streams: this replica does not lead any more. */
+  /** Ends all streams. To be called when this replica loses its leadership. */
   stopSending(): void {
     this.#waiting = [];
     for (const sender of [...this.#senders]) this.#end(sender);
@@ -159,9 +164,10 @@ export class SnapshotExchange {
   }
 
   /**
-   * The oldest index that snapshots need the log to keep; `undefined`: none does. A member continues from the
-   * log after its snapshot. If the log were compacted before it has caught up, it would need another
-   * snapshot. `replicas`: the other members and what they have; empty if this replica does not lead.
+   * Returns the oldest log index that must be kept for the receivers of snapshots, or `undefined` if there
+   * are none. A member continues from the log after its snapshot. If the log were compacted before the member
+   * has caught up, it would need another snapshot. `replicas` is the progress of the other members, and is
+   * empty if this replica does not lead.
    */
   oldestNeeded(
     replicas: readonly { readonly node: NodeId; readonly matchIndex: LogIndex }[],
@@ -178,8 +184,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Whether a member is receiving a snapshot or catching up after one. A new leader might have to start
-   * again.
+   * Whether a member is receiving a snapshot or catching up after one. After a leadership transfer, the new
+   * leader might have to send the snapshot again.
    */
   get hasLaggingReceiver(): boolean {
     return this.#senders.length > 0 || this.#catchUps?.values().some(({ isLagging }) => isLagging) === true;

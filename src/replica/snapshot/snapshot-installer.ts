@@ -41,8 +41,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Whether the received snapshot is from after a split that took the shard away. The core has its members
-   * before `begin`.
+   * Whether the received snapshot was taken after a split that moved `shard` to another group. This matters
+   * before `begin`, because the Raft core adopts the snapshot's members earlier.
    */
   excludes(shard: ShardId): boolean {
     return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;
@@ -83,8 +83,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Answers a message during an installation. Only heartbeats of the current leader get a reply: it says that
-   * this replica follows no newer leader, which is true whatever its state.
+   * Answers a message during an installation. Only heartbeats of the current leader get a reply. That reply
+   * is safe, because it says only that this replica follows no newer leader.
    */
   answer(message: GroupMessage): void {
     if (message.kind !== "heartbeat" || message.quiesce || message.term !== this.#core.term) return;
@@ -93,7 +93,10 @@ export class SnapshotInstaller {
     send(group, { kind: "heartbeatReply", from: self, to: from, term, readRound });
   }
 
-  /** If the snapshot is durable: begins the log behind it, and returns the Output that waited. */
+  /**
+   * Once the snapshot is durable, restarts the log after it, and returns the `Output` that was held back.
+   * Returns `undefined` until then.
+   */
   end(): Output | undefined {
     if (!this.#installing!.isDurable) return undefined;
     const { logStore, space, group } = this.#deps;
@@ -104,7 +107,7 @@ export class SnapshotInstaller {
     return output;
   }
 
-  /** The core has decided. Drops a snapshot that it did not install. */
+  /** Drops a received snapshot that the Raft core has decided not to install. */
   forget(): void {
     if (this.#arrived === undefined) return;
     this.#arrived = undefined;

@@ -41,7 +41,7 @@ export class PendingSplits {
     this.#core = core;
   }
 
-  /** At a start: finds the splits in the log after the entry `applied`. */
+  /** After a restart, finds the splits in the log after the index `applied`. */
   recover(applied: LogIndex): void {
     const log = this.#log;
     for (const { index, bytes } of log.describe(indexPlus(applied, 1), indexPlus(log.lastIndex, 1))) {
@@ -56,8 +56,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether the child of a split may have a log on this node, whose initial state exists only as entries of
-   * the parent. Neither a snapshot nor a removal may drop these entries.
+   * Whether a split that this node may have applied before its restart still has to be replayed. The child
+   * group may already have a log here, while its initial state exists only as entries of the parent. Neither
+   * a snapshot nor a removal may drop those entries.
    */
   get isReplaying(): boolean {
     return this.#splits.some(({ isReplayed }) => isReplayed);
@@ -69,8 +70,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether the shard's members may differ from the replica's latest configuration. Leaderless keyspaces use
-   * that before it is applied.
+   * Whether a pending split moves `shard` to a child group whose members may differ from this replica's
+   * latest configuration. Leaderless keyspaces need to know, because they use a configuration before it is
+   * applied.
    */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {
@@ -80,8 +82,8 @@ export class PendingSplits {
   }
 
   /**
-   * Keeps the first messages of a child's leader, which has applied the split one round trip before its
-   * followers.
+   * Buffers the first messages for a child group that does not exist on this node yet. They arrive early
+   * because the leader applies a split one round trip before its followers.
    */
   hold(child: GroupId, early: EarlyMessage): void {
     const messages = this.#splits.findLast(({ at }) => groupOfShard(at) === child)?.messages;

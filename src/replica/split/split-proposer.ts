@@ -20,7 +20,10 @@ export interface ProposerDependencies {
   readonly electionTicks: number;
 }
 
-/** The first attempt holds writes for this long. Each further one doubles the time, for distant members. */
+/**
+ * The first attempt holds writes for this long. Each further attempt doubles the time, so that distant
+ * members can catch up.
+ */
 const HOLD_TICKS_MIN = 2;
 
 /**
@@ -51,7 +54,8 @@ export class SplitProposer {
     core.wake();
     const { lastIndex, replicas } = core.status();
     if (replicas.some(({ active, state }) => !active || state === "snapshot")) return;
-    // A member with a full disk still answers heartbeats. It must not delay writes again and again.
+    // Do not retry while a member still lacks entries from before the last failed attempt. A member with a
+    // full disk answers heartbeats but never catches up, and each attempt delays writes.
     if (replicas.some(({ matchIndex }) => matchIndex < Math.min(this.#failedIndex, lastIndex))) return;
     this.#request = request;
     this.#ticksLeft = this.#holdTicks;
@@ -82,8 +86,8 @@ export class SplitProposer {
   }
 
   /**
-   * The group has split. A request from before may name a point that the cluster has not approved for the new
-   * range.
+   * Drops the pending request after the group has split. The cluster chose its split point for the old range,
+   * and has not approved it for the new one.
    */
   cancel(): void {
     this.#request = undefined;
