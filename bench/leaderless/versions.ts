@@ -16,7 +16,7 @@ export function versionBytes(): Record<QuorumSettings["conflicts"], number> {
 function bytesOf(conflicts: QuorumSettings["conflicts"]): number {
   let record: LeaderlessRecord | undefined;
   const value = utf8("value");
-  const target = { timestamp: NO_SESSION, key: utf8("key") } as const;
+  const target = { stamp: NO_SESSION, key: utf8("key") } as const;
   for (let writer = 1; writer <= WRITERS; writer++) {
     const at = { actor: actor(writer), timestamp: timestampAt(writer), nowMs: writer };
     const write =

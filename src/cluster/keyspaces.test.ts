@@ -30,7 +30,7 @@ function setUp() {
   const drops = new Map([1, 2].map((group) => [groupId(group), 0]));
   const keyspaces = new Keyspaces({
     host: { systemReplica: shards[0]!, replicas: shards },
-    onQuorumChange: (live) => void changes.push([...live]),
+    onLeaderlessChange: (live) => void changes.push([...live]),
   });
   let metadata = NO_KEYSPACES;
   return {

@@ -44,7 +44,7 @@ export interface KeyspacesDependencies {
    * Called after each change of the metadata, if a leaderless keyspace exists before or after the change.
    * `next` is the id that the next new keyspace will get, so this node knows only lower ids.
    */
-  readonly onQuorumChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
+  readonly onLeaderlessChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }
 
 export class Keyspaces {
@@ -52,7 +52,7 @@ export class Keyspaces {
   #metadata: KeyspaceMetadata = NO_KEYSPACES;
   #ids: ReadonlySet<KeyspaceId> = new Set();
   /** The settings of the leaderless keyspaces. */
-  #quorum: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
+  #leaderless: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
   /** The slot of each colocated keyspace, which keeps all its keys in one slot. */
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
@@ -87,8 +87,8 @@ export class Keyspaces {
     if (metadata.version <= this.#metadata.version) return;
     this.#metadata = metadata;
     this.#ids = new Set(metadata.live.map(({ id }) => id));
-    const before = this.#quorum;
-    this.#quorum = new Map(
+    const before = this.#leaderless;
+    this.#leaderless = new Map(
       metadata.live.flatMap(({ id, quorum }) => (quorum === undefined ? [] : [[id, quorum] as const])),
     );
     this.#slots = new Map(
@@ -99,14 +99,14 @@ export class Keyspaces {
       all.flatMap(({ id, limit }) => (limit === undefined ? [] : [[id, limit] as const])),
     );
     if (!Bun.deepEquals(limits, this.#limits)) this.#limits = limits;
-    if (before.size + this.#quorum.size > 0) {
-      this.#deps.onQuorumChange(new Set(this.#quorum.keys()), metadata.next);
+    if (before.size + this.#leaderless.size > 0) {
+      this.#deps.onLeaderlessChange(new Set(this.#leaderless.keys()), metadata.next);
     }
   }
 
   /** The settings of a leaderless keyspace; `undefined` for one of the mode `raft`. */
   quorumSettings(id: KeyspaceId): QuorumSettings | undefined {
-    return this.#quorum.get(id);
+    return this.#leaderless.get(id);
   }
 
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
@@ -130,10 +130,10 @@ export class Keyspaces {
    */
   propagateDrops(): void {
     const { host } = this.#deps;
-    for (const shard of host.replicas) {
-      if (!shard.isLeader || shard === host.systemReplica) continue;
-      const missing = shard.machine?.keyspaceCommand(this.#metadata);
-      if (missing !== undefined) shard.proposeRaw(missing);
+    for (const replica of host.replicas) {
+      if (!replica.isLeader || replica === host.systemReplica) continue;
+      const missing = replica.machine?.keyspaceCommand(this.#metadata);
+      if (missing !== undefined) replica.proposeRaw(missing);
     }
   }
 }

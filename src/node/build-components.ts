@@ -93,7 +93,7 @@ export async function buildComponents(
     lost: identity.lost,
     place: initialReplicaSets,
     lease: { leaseMs, promiseMs },
-    isInGroup: (node) => host.replicas.some((shard) => shard.hasMember(node)),
+    isInGroup: (node) => host.replicas.some((replica) => replica.hasMember(node)),
     program: services.program,
   });
   services.access.learn(membership.metadata.users, membership.knowsUsers);
@@ -215,7 +215,8 @@ export async function buildComponents(
   });
   const keyspaces: Keyspaces = new Keyspaces({
     host,
-    onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.metadata)),
+    onLeaderlessChange: (live, next) =>
+      leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.metadata)),
   });
   const keyspaceMeter = new KeyspaceMeter({
     clock: env.clock,

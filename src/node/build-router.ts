@@ -78,7 +78,7 @@ export function buildRouter(
     addressOf: (node) => membership.addressOf(node),
     waitsFor: () => services.waitsFor(),
   });
-  const quorumMode = createLeaderlessMode({
+  const leaderlessMode = createLeaderlessMode({
     self: id,
     host,
     service: leaderless,
@@ -98,7 +98,7 @@ export function buildRouter(
     },
     network: services.peers,
     modeOf: (keyspace) =>
-      keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? quorumMode : raftMode,
+      keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? leaderlessMode : raftMode,
   };
   const forwarder = new Forwarder(forwarding);
   const shards = (): number => membership.replicaSets.length;

@@ -108,7 +108,7 @@ class Node implements FlotillaNode {
         ({ current }, shard) =>
           !current.voters.includes(this.#services.config.id) || host.replicaOf(shardId(shard)) !== undefined,
       ) &&
-      host.replicas.every((shard) => shard.leader !== undefined);
+      host.replicas.every((replica) => replica.leader !== undefined);
     while (!isReady()) {
       if (this.#services.peerEvents.rejection !== undefined) {
         starts.markRefused();

@@ -100,7 +100,7 @@ export class PeerEvents implements PeerListener {
     const error = starts.validate(hello) ?? membership.admit(hello);
     if (error !== undefined) return error;
     if (starts.missingStart(hello) !== undefined) {
-      for (const shard of host.replicas) shard.forgetProgress(hello.node);
+      for (const replica of host.replicas) replica.forgetProgress(hello.node);
     }
     try {
       starts.record(hello);

@@ -182,7 +182,7 @@ export class ReplicaFactory {
           quiesceTicks: timings.quiesceTicks,
         },
         send: this.#deps.send,
-        wake: (shard) => host.wake(shard),
+        wake: (replica) => host.wake(replica),
       },
       meta,
       (log, hardState, applied, membership) =>

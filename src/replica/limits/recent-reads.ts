@@ -3,7 +3,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 
-const SLOT_BITS = 20;
+const BUCKET_BITS = 20;
 
 /**
  * A hash table of when each key of an evicting keyspace was last read on this node. Time is measured in
@@ -30,12 +30,12 @@ export class RecentReads {
   /** Records a read of the key. `revision` is the current revision of the key's group. */
   record(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, revision: number): void {
     this.#table ??= {
-      fingerprints: new Uint16Array(1 << SLOT_BITS),
-      revisions: new Uint32Array(1 << SLOT_BITS),
+      fingerprints: new Uint16Array(1 << BUCKET_BITS),
+      revisions: new Uint32Array(1 << BUCKET_BITS),
     };
     const hash = hashOf(shard, keyspace, key);
-    this.#table.fingerprints[slotOf(hash)] = fingerprintOf(hash);
-    this.#table.revisions[slotOf(hash)] = revision;
+    this.#table.fingerprints[bucketOf(hash)] = fingerprintOf(hash);
+    this.#table.revisions[bucketOf(hash)] = revision;
   }
 
   /**
@@ -44,8 +44,8 @@ export class RecentReads {
    */
   lastRead(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, revision: number): number {
     const hash = hashOf(shard, keyspace, key);
-    if (this.#table?.fingerprints[slotOf(hash)] !== fingerprintOf(hash)) return 0;
-    return revision - ((revision - this.#table.revisions[slotOf(hash)]!) >>> 0);
+    if (this.#table?.fingerprints[bucketOf(hash)] !== fingerprintOf(hash)) return 0;
+    return revision - ((revision - this.#table.revisions[bucketOf(hash)]!) >>> 0);
   }
 }
 
@@ -53,5 +53,5 @@ function hashOf(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Arra
   return xxh32Of(key, 0, key.length, keyspaceShardOf(shard, keyspace) >>> 0);
 }
 
-const slotOf = (hash: number): number => hash & ((1 << SLOT_BITS) - 1);
-const fingerprintOf = (hash: number): number => (hash >>> SLOT_BITS) + 1;
+const bucketOf = (hash: number): number => hash & ((1 << BUCKET_BITS) - 1);
+const fingerprintOf = (hash: number): number => (hash >>> BUCKET_BITS) + 1;

@@ -1,7 +1,7 @@
-import type { EntrySlot } from "./group-log.ts";
+import type { EntryLocation } from "./group-log.ts";
 
 /** The approximate memory overhead of an entry, in addition to its data. */
-const SLOT_BYTES = 256;
+const LOCATION_BYTES = 256;
 
 /**
  * Keeps the data of the newest log entries in memory, to send them to followers and to apply them. Older data
@@ -9,8 +9,8 @@ const SLOT_BYTES = 256;
  */
 export class EntryCache {
   readonly #bytesMax: number;
-  /** Slots with data in memory, oldest first. Those before `#head` are evicted. */
-  #slots: EntrySlot[] = [];
+  /** Locations with data in memory, oldest first. Those before `#head` are evicted. */
+  #locations: EntryLocation[] = [];
   #head = 0;
   #bytes = 0;
 
@@ -18,24 +18,24 @@ export class EntryCache {
     this.#bytesMax = bytesMax;
   }
 
-  add(slot: EntrySlot): void {
-    this.#slots.push(slot);
-    this.#bytes += slot.length + SLOT_BYTES;
+  add(location: EntryLocation): void {
+    this.#locations.push(location);
+    this.#bytes += location.length + LOCATION_BYTES;
   }
 
   /**
    * Drops the oldest data until the cache is within its limit. Data that is not written to a file yet stays.
    */
   evict(): void {
-    while (this.#bytes > this.#bytesMax && this.#head < this.#slots.length) {
-      const slot = this.#slots[this.#head]!;
-      if (slot.segment === undefined) break;
-      slot.data = undefined;
-      this.#bytes -= slot.length + SLOT_BYTES;
+    while (this.#bytes > this.#bytesMax && this.#head < this.#locations.length) {
+      const location = this.#locations[this.#head]!;
+      if (location.segment === undefined) break;
+      location.data = undefined;
+      this.#bytes -= location.length + LOCATION_BYTES;
       this.#head++;
     }
-    if (this.#head > 4096 && this.#head * 2 > this.#slots.length) {
-      this.#slots = this.#slots.slice(this.#head);
+    if (this.#head > 4096 && this.#head * 2 > this.#locations.length) {
+      this.#locations = this.#locations.slice(this.#head);
       this.#head = 0;
     }
   }

@@ -11,7 +11,7 @@ import type { Segment } from "./log-segment.ts";
 export const EMPTY_HARD_STATE: HardState = { term: TERM_ZERO, votedFor: undefined, commit: INDEX_ZERO };
 
 /** The location of one entry: in memory while `data` is set, in a file once `segment` is set. */
-export interface EntrySlot {
+export interface EntryLocation {
   readonly term: Term;
   readonly kind: Entry["kind"];
   readonly length: number;
@@ -32,9 +32,10 @@ export class GroupLog implements LogReader {
   floor: LogFloor = NO_FLOOR;
   /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
-  #slots: EntrySlot[] = [];
+  #locations: EntryLocation[] = [];
   /**
-   * The slots before this array index are compacted. `compact` removes them from the array from time to time.
+   * The locations before this array index are compacted. `compact` removes them from the array from time to
+   * time.
    */
   #head = 0;
   #compactedIndex: LogIndex = INDEX_ZERO;
@@ -45,7 +46,7 @@ export class GroupLog implements LogReader {
   }
 
   get lastIndex(): LogIndex {
-    return indexPlus(this.#compactedIndex, this.#slots.length - this.#head);
+    return indexPlus(this.#compactedIndex, this.#locations.length - this.#head);
   }
 
   /** The last compacted entry; index 0 and term 0 in a new log. */
@@ -54,7 +55,7 @@ export class GroupLog implements LogReader {
   }
 
   term(index: LogIndex): Term | undefined {
-    return index === this.#compactedIndex ? this.#compactedTerm : this.#slotAt(index)?.term;
+    return index === this.#compactedIndex ? this.#compactedTerm : this.#locationAt(index)?.term;
   }
 
   entries(low: LogIndex, high: LogIndex, bytesMax: number): Entry[] {
@@ -64,21 +65,26 @@ export class GroupLog implements LogReader {
     const found: Entry[] = [];
     let bytes = 0;
     for (let index = low; index < high; index = indexPlus(index, 1)) {
-      const slot = this.#slotAt(index)!;
-      bytes += slot.length;
+      const location = this.#locationAt(index)!;
+      bytes += location.length;
       if (bytes > bytesMax && found.length > 0) break;
-      found.push({ index, term: slot.term, kind: slot.kind, data: slot.data ?? readFromFile(slot) });
+      found.push({
+        index,
+        term: location.term,
+        kind: location.kind,
+        data: location.data ?? readFromFile(location),
+      });
     }
     return found;
   }
 
   configurations(): Entry[] {
     const found: Entry[] = [];
-    for (let place = this.#head; place < this.#slots.length; place++) {
-      const { kind, term, data } = this.#slots[place]!;
+    for (let place = this.#head; place < this.#locations.length; place++) {
+      const { kind, term, data } = this.#locations[place]!;
       if (kind !== "config") continue;
       const index = indexPlus(this.#compactedIndex, 1 + place - this.#head);
-      found.push({ index, term, kind, data: data ?? readFromFile(this.#slots[place]!) });
+      found.push({ index, term, kind, data: data ?? readFromFile(this.#locations[place]!) });
     }
     return found;
   }
@@ -90,7 +96,7 @@ export class GroupLog implements LogReader {
   ): { index: LogIndex; term: Term; kind: Entry["kind"]; bytes: number }[] {
     const found = [];
     for (let index = low; index < high; index = indexPlus(index, 1)) {
-      const { term, kind, length } = this.#slotAt(index)!;
+      const { term, kind, length } = this.#locationAt(index)!;
       found.push({ index, term, kind, bytes: length });
     }
     return found;
@@ -99,28 +105,28 @@ export class GroupLog implements LogReader {
   /**
    * Stores the entry at `index`, and drops any old entries from `index` on. The entry must not leave a gap.
    */
-  put(index: LogIndex, slot: EntrySlot): void {
+  put(index: LogIndex, location: EntryLocation): void {
     if (index <= this.#compactedIndex) {
       broken(`cannot write entry ${index}: the log is compacted up to ${this.#compactedIndex}`);
     }
     const place = this.#head + index - this.#compactedIndex - 1;
-    if (place > this.#slots.length) {
+    if (place > this.#locations.length) {
       broken(`cannot write entry ${index}: the log ends at ${this.lastIndex}`);
     }
-    this.#slots.length = place;
-    this.#slots.push(slot);
+    this.#locations.length = place;
+    this.#locations.push(location);
   }
 
   /** Drops the entries up to and including `index`, which must exist. */
   compact(index: LogIndex): void {
     if (index <= this.#compactedIndex) return;
-    const last = this.#slotAt(index);
+    const last = this.#locationAt(index);
     assert(last !== undefined, `cannot compact up to ${index}: the log ends at ${this.lastIndex}`);
     this.#head += index - this.#compactedIndex;
     this.#compactedIndex = index;
     this.#compactedTerm = last.term;
-    if (this.#head > 1024 && this.#head * 2 > this.#slots.length) {
-      this.#slots = this.#slots.slice(this.#head);
+    if (this.#head > 1024 && this.#head * 2 > this.#locations.length) {
+      this.#locations = this.#locations.slice(this.#head);
       this.#head = 0;
     }
   }
@@ -140,7 +146,7 @@ export class GroupLog implements LogReader {
 
   /** Drops all entries. The next one is `index + 1`. */
   restart(index: LogIndex, term: Term): void {
-    this.#slots = [];
+    this.#locations = [];
     this.#head = 0;
     this.#compactedIndex = index;
     this.#compactedTerm = term;
@@ -161,7 +167,7 @@ export class GroupLog implements LogReader {
    * The segment of the oldest entry. It is `undefined` if the log is empty or that entry is not written yet.
    */
   get oldestSegment(): Segment | undefined {
-    return this.#slots[this.#head]?.segment;
+    return this.#locations[this.#head]?.segment;
   }
 
   /**
@@ -170,28 +176,28 @@ export class GroupLog implements LogReader {
    */
   lastIndexBefore(segment: number): LogIndex {
     let low = this.#head;
-    for (let high = this.#slots.length; low < high; ) {
+    for (let high = this.#locations.length; low < high; ) {
       const middle = (low + high) >>> 1;
-      if ((this.#slots[middle]!.segment?.number ?? Number.POSITIVE_INFINITY) < segment) low = middle + 1;
+      if ((this.#locations[middle]!.segment?.number ?? Number.POSITIVE_INFINITY) < segment) low = middle + 1;
       else high = middle;
     }
     return indexPlus(this.#compactedIndex, low - this.#head);
   }
 
-  #slotAt(index: LogIndex): EntrySlot | undefined {
+  #locationAt(index: LogIndex): EntryLocation | undefined {
     return index > this.#compactedIndex
-      ? this.#slots[this.#head + index - this.#compactedIndex - 1]
+      ? this.#locations[this.#head + index - this.#compactedIndex - 1]
       : undefined;
   }
 }
 
-function readFromFile(slot: EntrySlot): Uint8Array {
-  assert(slot.segment !== undefined, "an entry is neither in memory nor in a file");
-  const data = new Uint8Array(slot.length);
-  const read = slot.segment.file.read(data, 0, slot.length, slot.offset);
-  if (read !== slot.length || xxh32(data) !== slot.checksum) {
+function readFromFile(location: EntryLocation): Uint8Array {
+  assert(location.segment !== undefined, "an entry is neither in memory nor in a file");
+  const data = new Uint8Array(location.length);
+  const read = location.segment.file.read(data, 0, location.length, location.offset);
+  if (read !== location.length || xxh32(data) !== location.checksum) {
     throw new LogDamageError(
-      `cannot read the Raft log: ${slot.segment.path}, offset ${slot.offset}: the entry of ${slot.length} bytes there is damaged`,
+      `cannot read the Raft log: ${location.segment.path}, offset ${location.offset}: the entry of ${location.length} bytes there is damaged`,
     );
   }
   return data;

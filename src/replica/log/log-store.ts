@@ -37,7 +37,7 @@ import { removeSpares, SpareFiles } from "../../storage/log/spare-files.ts";
 import { isOutOfDescriptors, isShortage } from "../../storage/storage-error.ts";
 import type { DurableEnd, EndOfLog } from "./durable-end.ts";
 import { EntryCache } from "./entry-cache.ts";
-import { type EntrySlot, GroupLog } from "./group-log.ts";
+import { type EntryLocation, GroupLog } from "./group-log.ts";
 import { syncFailed } from "./log-errors.ts";
 import {
   beginEntries,
@@ -94,17 +94,17 @@ export class LogStore {
   readonly #heldDirectory: FileLock;
   readonly #cache: EntryCache;
   /**
-   * The record that collects items for the next flush, and the slots of its entries. Until the record is
-   * written, a slot's offset is relative to the start of the record.
+   * The record that collects items for the next flush, and the locations of its entries. Until the record is
+   * written, a location's offset is relative to the start of the record.
    */
   #gathering = new ByteWriter();
-  #gatheredSlots: EntrySlot[] = [];
+  #gatheredLocations: EntryLocation[] = [];
   /**
    * The record that is being flushed, or that waits for a retry because the disk is full. It is swapped with
    * `#gathering` with each flush.
    */
   #flushing = new ByteWriter();
-  #flushingSlots: EntrySlot[] = [];
+  #flushingLocations: EntryLocation[] = [];
   /** Whether `#flushing` still has to be written. */
   #unwritten = false;
   /** Segments with lower numbers can be deleted once the record being flushed is durable. */
@@ -203,7 +203,7 @@ export class LogStore {
       beginEntries(this.#gathering, group, first.index, entries.length);
       for (const entry of entries) {
         const checksum = xxh32(entry.data);
-        const slot: EntrySlot = {
+        const location: EntryLocation = {
           term: entry.term,
           kind: entry.kind,
           length: entry.data.length,
@@ -212,9 +212,9 @@ export class LogStore {
           segment: undefined,
           offset: writeEntry(this.#gathering, entry, checksum),
         };
-        log.put(entry.index, slot);
-        this.#gatheredSlots.push(slot);
-        this.#cache.add(slot);
+        log.put(entry.index, location);
+        this.#gatheredLocations.push(location);
+        this.#cache.add(location);
       }
     }
     if (hardState !== undefined) {
@@ -256,13 +256,13 @@ export class LogStore {
     sealRecord(record, segment);
     segment.file.write(record.view(), 0, record.length, start);
     segment.end += record.length;
-    segment.entries += this.#flushingSlots.length;
+    segment.entries += this.#flushingLocations.length;
     this.#unwritten = false;
-    for (const slot of this.#flushingSlots) {
-      slot.offset += start;
-      slot.segment = segment;
+    for (const location of this.#flushingLocations) {
+      location.offset += start;
+      location.segment = segment;
     }
-    this.#flushingSlots.length = 0;
+    this.#flushingLocations.length = 0;
     return segment;
   }
 
@@ -356,9 +356,9 @@ export class LogStore {
     const spare = this.#flushing;
     this.#flushing = this.#gathering;
     this.#gathering = spare;
-    const spareSlots = this.#flushingSlots;
-    this.#flushingSlots = this.#gatheredSlots;
-    this.#gatheredSlots = spareSlots;
+    const spareLocations = this.#flushingLocations;
+    this.#flushingLocations = this.#gatheredLocations;
+    this.#gatheredLocations = spareLocations;
     beginRecord(this.#gathering);
     this.#unwritten = true;
     // Compute this now, when every compaction mark so far is in the record to flush or in an earlier one.

@@ -385,14 +385,14 @@ export class Executor implements EntryBuilder {
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
     // A restore writes to the overlay directly, so the kept collections would become outdated.
     this.#transaction.forgetCollections();
-    const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
-    this.#log(stamp, step.response, encoder, step.revision);
+    const outcome = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
+    this.#log(stamp, outcome.response, encoder, outcome.revision);
     // During a restore, collections may lack pages. Announce a `clear` to wake all blocked clients now. They
     // repeat their commands, which the group refuses during the restore.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
-    this.#count(step.editedBytes);
-    return step.response;
+    this.#count(outcome.editedBytes);
+    return outcome.response;
   }
 
   #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {

@@ -18,8 +18,8 @@ test("the newest node of each key is found while the index grows", () => {
   const index = new HashIndex();
   const find = (n: number): [node: number, keyOffset: number] => {
     const [start, end] = keyAt(n);
-    const slot = index.slotOf(arena, arena.slice(start, end), 0, end - start, xxh32Of(arena, start, end));
-    return [index.nodeIn(slot), index.keyOffsetIn(slot)];
+    const bucket = index.bucketOf(arena, arena.slice(start, end), 0, end - start, xxh32Of(arena, start, end));
+    return [index.nodeIn(bucket), index.keyOffsetIn(bucket)];
   };
   const newest = new Map<number, number>();
   for (let i = 0; i < keys * 2; i++) {
@@ -28,10 +28,10 @@ test("the newest node of each key is found while the index grows", () => {
     const [start, end] = keyAt(n);
     const hash = xxh32Of(arena, start, end);
     if (i % 1000 === 0) index.reserve(1000);
-    const slot = index.slotOf(arena, arena, start, end, hash);
-    expect(index.nodeIn(slot)).toBe(newest.get(n) ?? 0);
+    const bucket = index.bucketOf(arena, arena, start, end, hash);
+    expect(index.nodeIn(bucket)).toBe(newest.get(n) ?? 0);
     if (random.below(3) === 0) continue;
-    index.set(slot, hash, node, start, end - start);
+    index.set(bucket, hash, node, start, end - start);
     newest.set(n, node);
   }
   for (let n = 0; n < keys; n++) {

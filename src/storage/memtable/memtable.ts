@@ -197,14 +197,14 @@ export class Memtable {
         this.#deleteRange(arena.slice(at, keyEnd), arena.slice(keyEnd, valueEnd), sequence + i, keepUpTo);
       } else {
         const hash = xxh32Of(arena, at, keyEnd);
-        const slot = newest.slotOf(arena, arena, at, keyEnd, hash);
-        const before = newest.nodeIn(slot);
+        const bucket = newest.bucketOf(arena, arena, at, keyEnd, hash);
+        const before = newest.nodeIn(bucket);
         let node = before;
         if (before === 0 || (keepUpTo >= 0 && data.sequence(before) <= keepUpTo)) {
           node = ++this.#count * NODE_INTS;
           data.nodes[node + OLDER] = before;
         }
-        newest.set(slot, hash, node, at, keyLength);
+        newest.set(bucket, hash, node, at, keyLength);
         this.#set(node, at, keyLength, kind === OPERATION_DELETE ? -1 : valueLength, sequence + i);
         if (kind === OPERATION_DELETE) this.#deletions++;
         else if (expiresByItself(kind)) {
@@ -234,9 +234,9 @@ export class Memtable {
     if (this.#count === 0) return coveringSequence === 0 ? undefined : null;
     const data = this.#data;
     const { arena } = data;
-    const slot = this.#newest.slotOf(arena, key, 0, key.length, hash);
-    let node = this.#newest.nodeIn(slot);
-    let keyStart = this.#newest.keyOffsetIn(slot);
+    const bucket = this.#newest.bucketOf(arena, key, 0, key.length, hash);
+    let node = this.#newest.nodeIn(bucket);
+    let keyStart = this.#newest.keyOffsetIn(bucket);
     // A read of the latest state needs only the index, unless a range tombstone covers the key. Other reads
     // must compare the sequence number in the node.
     if (node !== 0 && (sequence < SEQUENCE_MAX || coveringSequence !== 0)) {
@@ -260,8 +260,8 @@ export class Memtable {
    */
   newest(key: Uint8Array): { readonly entry: Entry | undefined; readonly coveringSequence: number } {
     const coveringSequence = this.newestCovering(key, SEQUENCE_MAX);
-    const slot = this.#newest.slotOf(this.#data.arena, key, 0, key.length, xxh32Of(key, 0, key.length));
-    const node = this.#newest.nodeIn(slot);
+    const bucket = this.#newest.bucketOf(this.#data.arena, key, 0, key.length, xxh32Of(key, 0, key.length));
+    const node = this.#newest.nodeIn(bucket);
     if (node === 0) return { entry: undefined, coveringSequence };
     const entry = new Entry();
     this.#data.read(entry, node);

@@ -37,8 +37,8 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   mutant(
     "overwritten-tail-stays",
     "src/replica/log/group-log.ts",
-    "    this.#slots.length = place;\n    this.#slots.push(slot);\n",
-    "    this.#slots[place] = slot;\n",
+    "    this.#locations.length = place;\n    this.#locations.push(location);\n",
+    "    this.#locations[place] = location;\n",
   ),
   mutant(
     "log-is-compacted-before-the-tables-are-durable",
