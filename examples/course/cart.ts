@@ -27,7 +27,9 @@ if (action !== undefined) {
 const { values, context } = await carts.getSiblings("ada", { consistency });
 for (const value of values) console.log(`value    ${textOf(value)}`);
 // An application treats the context as opaque bytes. Only a course looks inside.
-const dots = decodeVector(context).map(({ actor, stamp }) => `${nodeOf(actor)} at ${timeOf(msOf(stamp))}`);
+const dots = decodeVector(context).map(
+  ({ actor, timestamp }) => `${nodeOf(actor)} at ${timeOf(msOf(timestamp))}`,
+);
 console.log(`context  [${dots.sort().join(", ")}]`);
 
 function textOf(bytes: Uint8Array): string {

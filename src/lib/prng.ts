@@ -1,5 +1,6 @@
 /**
- * A source of randomness. All randomness in Flotilla comes from a `Random`, so that a run can be replayed.
+ * A source of randomness that the simulator can seed, so that a run can be replayed. It is not suitable for
+ * secrets.
  */
 export interface Random {
   /** A random integer in [0, bound), for 1 ≤ bound ≤ 2^32. */

@@ -10,8 +10,8 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "kept-collection-survives-a-restore",
     EXECUTOR,
-    "this.#transaction.forgetCollections();\n    const step",
-    "const step",
+    "this.#transaction.forgetCollections();\n    const outcome",
+    "const outcome",
   ),
   mutant("resident-page-survives-a-put", DATA, "residentPages.delete(keyspaceShard, id, mutation.page);", ""),
   mutant("seal-lacks-resident-pages", DATA, "this.#buffer.beforeSeal();", "this.#buffer.absorbedBytes = 0;"),

@@ -5,7 +5,7 @@ import type { Clock, Env } from "../../../env/env.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 
 /** A command in flight on a connection. */
-interface Execution {
+interface GuardedCommand {
   readonly client: ReplySink & { fail(position: number, error: unknown): void };
   readonly position: number;
   /** Whether one of the command's requests has succeeded. */
@@ -23,7 +23,7 @@ export class CommandGuard {
   /** Schedules work that belongs to no command for the end of the turn. */
   readonly later: Clock["endOfTurn"];
   readonly #work: WorkMeter;
-  #current: Execution | undefined;
+  #current: GuardedCommand | undefined;
 
   constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">, work: WorkMeter) {
     this.#work = work;
@@ -31,10 +31,10 @@ export class CommandGuard {
       answerAtOnce: (request) => handler.answerAtOnce?.(request),
       countError: (error) => handler.countError?.(error),
       execute: (request, sink, requestId, routing) => {
-        const execution = this.#current;
+        const command = this.#current;
         // No wrapper is needed outside of a command, or if the sink is the connection, whose `reply` catches
         // its own exceptions.
-        if (execution === undefined || sink === execution.client) {
+        if (command === undefined || sink === command.client) {
           handler.execute(request, sink, requestId, routing);
           return;
         }
@@ -44,15 +44,15 @@ export class CommandGuard {
           if (!isPending) return;
           isPending = false;
           if (response.kind === "error") handler.countError?.(response.error);
-          else execution.hasResult = true;
+          else command.hasResult = true;
           callback(id, response);
         };
         // Withdraw only a write, and only while none of the command's requests has succeeded, or the command
         // would be applied in part. A read is never withdrawn, because other clients may share it.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
-          !execution.hasResult &&
-          execution.client.withdraws?.(execution.position, isDelayed) === true;
+          !command.hasResult &&
+          command.client.withdraws?.(command.position, isDelayed) === true;
         try {
           handler.execute(request, { reply, withdraws }, requestId, routing);
         } catch (error) {
@@ -73,25 +73,25 @@ export class CommandGuard {
   /**
    * Runs one synchronous part of a command under the `WorkMeter`'s limits. An exception fails the command.
    */
-  run(execution: Execution, action: () => void | Promise<void>): void {
+  run(command: GuardedCommand, action: () => void | Promise<void>): void {
     const outer = this.#current;
-    this.#current = execution;
+    this.#current = command;
     try {
       const result = this.#work.measure(action);
       if (result instanceof Promise)
-        result.catch((error: unknown) => execution.client.fail(execution.position, error));
+        result.catch((error: unknown) => command.client.fail(command.position, error));
     } catch (error) {
       // If this `run` is nested in another one of the same command, rethrow, so that the outer one stops too.
-      if (outer === execution) throw error;
-      execution.client.fail(execution.position, error);
+      if (outer === command) throw error;
+      command.client.fail(command.position, error);
     } finally {
       this.#current = outer;
     }
   }
 
   #bind<Args extends unknown[]>(callback: (...args: Args) => void): (...args: Args) => void {
-    const execution = this.#current;
-    if (execution === undefined) return callback;
-    return (...args) => this.run(execution, () => callback(...args));
+    const command = this.#current;
+    if (command === undefined) return callback;
+    return (...args) => this.run(command, () => callback(...args));
   }
 }
