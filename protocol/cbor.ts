@@ -43,7 +43,7 @@ export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
   #numbers: DataView;
   #length = 0;
-  /** The buffer for ordinary output. Larger ones are shared by all writers (`large-buffers.ts`). */
+  /** The writer's own buffer. Output that outgrows it moves to a buffer from a shared pool until `reset`. */
   readonly #ownBytes: Uint8Array<ArrayBuffer>;
   readonly #ownNumbers: DataView;
 
@@ -63,7 +63,6 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** The size of the buffer. */
   get capacity(): number {
     return this.#bytes.length;
   }
@@ -108,7 +107,6 @@ export class ByteWriter {
     this.#length = at;
   }
 
-  /** Overwrites four bytes that were written at `at`. */
   patchU32(at: number, value: number): void {
     this.#numbers.setUint32(at, value);
   }
@@ -158,7 +156,6 @@ export class ByteWriter {
     this.append(value);
   }
 
-  /** CBOR: a text string. */
   text(value: string): void {
     if (SHORT_ASCII.test(value)) {
       this.#head(TEXT, value.length);
@@ -170,12 +167,10 @@ export class ByteWriter {
     this.append(encoded);
   }
 
-  /** CBOR: true or false. */
   bool(value: boolean): void {
     this.u8(value ? TRUE : FALSE);
   }
 
-  /** CBOR: null. */
   nil(): void {
     this.u8(NIL);
   }
@@ -185,7 +180,6 @@ export class ByteWriter {
     return this.#bytes.subarray(start, end);
   }
 
-  /** The CRC-32 of the written bytes from `start` to `end`. */
   checksum(start: number, end: number): number {
     return crc32(this.#bytes, start, end);
   }
@@ -202,7 +196,6 @@ export class ByteWriter {
     return same === length ? known : this.#bytes.slice(0, length);
   }
 
-  /** Removes everything after the first `length` bytes. */
   truncate(length: number): void {
     assert(length <= this.#length, `cannot truncate ${this.#length} written bytes to ${length}`);
     this.#length = length;
@@ -249,8 +242,8 @@ export class ByteWriter {
 
   #grow(needed: number): void {
     this.#beforeGrowth?.(needed);
-    // A long value is always followed by a few more bytes. The slack holds them, so that the buffer need not
-    // grow and copy the value again.
+    // Add `SLACK_BYTES` so that the few bytes after a long value, such as a checksum, do not force another
+    // copy.
     const larger = takeBuffer(Math.max(needed + SLACK_BYTES, this.#bytes.length * 2, LARGE_BUFFER_BYTES));
     larger.set(this.#bytes.subarray(0, this.#length));
     if (this.#bytes !== this.#ownBytes) giveBuffer(this.#bytes);
@@ -259,7 +252,7 @@ export class ByteWriter {
   }
 }
 
-// RFC 8949 treats a byte order mark as part of the text.
+// `ignoreBOM` keeps a leading byte order mark, which RFC 8949 treats as part of the text.
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
@@ -280,7 +273,6 @@ export class CborReader {
     this.#end = end;
   }
 
-  /** Reuses this reader for `buffer[start, end)`. */
   reset(buffer: Uint8Array, start = 0, end: number = buffer.length): void {
     this.#buffer = buffer;
     this.#start = start;
@@ -293,7 +285,6 @@ export class CborReader {
     return this.#at;
   }
 
-  /** The number of unread bytes. */
   get remaining(): number {
     return this.#end - this.#at;
   }
@@ -352,12 +343,10 @@ export class CborReader {
     return this.#slice(BYTES, "a byte string");
   }
 
-  /** Whether a byte string follows. */
   isBytes(): boolean {
     return this.#at < this.#end && (this.#buffer[this.#at]! & 0xe0) === BYTES;
   }
 
-  /** A byte string, or `undefined` for null. */
   bytesOrNil(): Uint8Array | undefined {
     return this.takeNil() ? undefined : this.bytes();
   }
@@ -406,7 +395,6 @@ export class CborReader {
     return byte === TRUE;
   }
 
-  /** Throws if there are unread bytes. */
   expectEnd(): void {
     if (this.#at !== this.#end) this.#fail(this.#at, `${this.remaining} bytes after the last item`);
   }

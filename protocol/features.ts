@@ -25,18 +25,18 @@ export const LEVELS = [
       /** Leaderless keyspaces: their settings in the system group, and the frames between their replicas. */
       "leaderless",
       /**
-       * A long message between nodes is sent in parts. The sender checks the level that the receiver
-       * announced in its hello (the handshake frame), not the cluster's level.
+       * A long message between nodes is sent in parts. A node does this for any peer that supports this
+       * level, without waiting for the whole cluster.
        */
       "messageParts",
       /**
-       * Raft messages carry the age of the leader's commit index. The sender checks the receiver's level, not
-       * the cluster's.
+       * Raft messages say how old the leader's commit index is. A node sends the age to any peer that
+       * supports this level, without waiting for the whole cluster.
        */
       "commitAges",
       /**
-       * Nodes pass messages between their Redis clients. The sender checks the receiver's level, not the
-       * cluster's, because older nodes have no subscribers anyway.
+       * Nodes pass Pub/Sub and other messages between their Redis clients. A node sends them to any peer that
+       * supports this level, without waiting for the whole cluster.
        */
       "redisClients",
       /** Keyspaces whose keys all lie in one shard. */
@@ -83,8 +83,8 @@ export const LEVELS = [
     since: "0.4.0",
     features: [
       /**
-       * A leader limits the response size of a query that carries a pipeline without a cursor. Earlier
-       * versions apply that limit only to a query that is encoded as a single step.
+       * A leader limits the response size of queries in the pipeline encoding. Below this level, nodes send a
+       * query without a cursor in the older single-step encoding, whose responses are always limited.
        */
       "boundedQueries",
       /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
@@ -99,8 +99,8 @@ export const LEVELS = [
       /** Fields of hashes may have deadlines. */
       "fieldExpiry",
       /**
-       * Nodes report their request history and their busiest keys. The asking node checks the other node's
-       * level, not the cluster's.
+       * Nodes report their request history and their busiest keys. A node asks any peer that supports this
+       * level, without waiting for the whole cluster.
        */
       "activity",
     ],
@@ -112,8 +112,8 @@ export const LEVELS = [
       /** The coordinator locks a key without fetching its value. */
       "keyHeads",
       /**
-       * If a step exceeds a limit of the coordinator, the coordinator reports that as the error of a request,
-       * not as a Redis reply. The sender then resends the remaining steps of the pipeline.
+       * A step that is too large for the coordinator fails the request instead of getting a Redis error
+       * reply. The sender can then retry the step in the step's own group, which has higher limits.
        */
       "stepRefusals",
       /** While a disk is full, the coordinator reads keys without locks. */
@@ -164,7 +164,7 @@ export const featureLevelSchema = record<FeatureLevel>(featureLevelFields);
 
 export const FIRST_LEVEL: FeatureLevel = featureLevel(1);
 
-/** The version that is assumed for a node that announces none, because only the first release does not. */
+/** The version assumed for a node that announces none. Every later release announces its version. */
 export const FIRST_RELEASE: Program = { version: FIRST_LEVEL.since, featureLevel: FIRST_LEVEL.level };
 
 export const THIS_PROGRAM: Program = { version, featureLevel: LEVELS.at(-1)!.level };
@@ -174,7 +174,6 @@ export function featuresAt(levelOfCluster: () => number): Features {
   return { isActive: (name) => levelOf(name).level <= levelOfCluster() };
 }
 
-/** The level that a feature belongs to. */
 export function levelOf(feature: FeatureName): FeatureLevel {
   return LEVEL_OF.get(feature)!;
 }

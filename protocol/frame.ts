@@ -32,7 +32,7 @@ export const FLAG_FORWARDED = 1;
  */
 export const FLAG_RELAY = 2;
 
-/** Set on a forwarded request if the fields `user` and `isCommand` of its `Caller` follow the body. */
+/** Set on a forwarded request if the user on whose behalf it runs (a `Caller`) follows the body. */
 export const FLAG_CALLER = 4;
 /**
  * Set if a clock value for leaderless keyspaces (`causal-clock.ts`) follows the body, as an unsigned integer.
@@ -45,16 +45,14 @@ export const FLAG_CLOCK = 8;
 export const FLAG_LIMIT = 16;
 
 const LENGTH_BYTES = 4;
-/** The size of a frame's type, flags and request id. */
 const HEADER_BYTES = 6;
 const CHECKSUM_BYTES = 4;
-/** The smallest valid length field. */
 export const FRAME_LENGTH_MIN = HEADER_BYTES + CHECKSUM_BYTES;
 const NOTHING = new Uint8Array(0);
 /**
- * A frame that arrives in several chunks is assembled in a growing buffer. The buffer starts with
- * `ASSEMBLY_BYTES`, and grows to `ASSEMBLY_TIMES_MAX` times the bytes received, but never beyond the frame's
- * size. It grows that fast because allocating a buffer costs more than copying the bytes.
+ * A frame that spans chunks is assembled in a buffer of at most `ASSEMBLY_BYTES` at first. When full, the
+ * buffer grows to `ASSEMBLY_TIMES_MAX` times the bytes received, or to the frame's size if that is less.
+ * Large steps are cheaper than many allocations.
  */
 const ASSEMBLY_BYTES = 64 * 1024;
 const ASSEMBLY_TIMES_MAX = 20;
@@ -201,7 +199,6 @@ export class FrameReader {
   }
 }
 
-/** The frame in `bytes[start, end)`, which includes the length field. */
 function parseFrame(bytes: Uint8Array, start: number, end: number): Frame {
   const from = start + LENGTH_BYTES;
   const bodyEnd = end - CHECKSUM_BYTES;

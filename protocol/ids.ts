@@ -21,7 +21,6 @@ export type Term = Brand<number, "Term">;
 export type LogIndex = Brand<number, "LogIndex">;
 
 const KEYSPACE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
-/** The keyspace that always exists. */
 export const DEFAULT_KEYSPACE = "default";
 
 /** 1 to 64 characters of `A-Z a-z 0-9 . _ -`, the first a letter or a digit. */

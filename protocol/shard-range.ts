@@ -23,14 +23,13 @@ export function shardsIn(range: ShardRange): ShardId[] {
   return Array.from({ length: widthOf(range) }, (_, offset) => shardId(range.first + offset));
 }
 
-/** One range for each of `shards` shards. */
 export function singleShards(shards: number): ShardRange[] {
   return Array.from({ length: shards }, (_, shard) => shardRange(shard));
 }
 
 /**
- * Returns the fields that select `range` in a scan request. `shardEnd` is omitted for a single shard, so that
- * earlier versions understand the request.
+ * Returns the fields that select `range` in a scan request. `shardEnd` is omitted for a single shard, because
+ * older nodes do not know that field.
  */
 export function scanFieldsOf(range: ShardRange): { shard: ShardId; shardEnd: ShardId | undefined } {
   return { shard: range.first, shardEnd: widthOf(range) > 1 ? range.end : undefined };

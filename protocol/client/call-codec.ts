@@ -1,6 +1,6 @@
 /**
- * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. This
- * is the pipeline form of `README.md`; `single-step-codec.ts` has the form of version 0.2.0.
+ * Encodes the Redis commands in `call` and `query` requests, and their results. `README.md` calls this
+ * encoding the pipeline form. The older encoding of version 0.2.0 is in `single-step-codec.ts`.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -14,22 +14,23 @@ export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipel
 
 /** Consecutive commands of one connection. */
 export interface Pipeline {
-  /**
-   * The name of the connection's keyspace; "0" for the default one. `undefined`: the sender has omitted it.
-   */
+  /** The name of the connection's keyspace ("0" for the default one), or `undefined` if none was sent. */
   readonly database: string | undefined;
-  /** The scripts that EVALSHA may name. Without a text, the receiver looks in its cache. */
+  /**
+   * The scripts that the steps run with EVALSHA. If `text` is missing, the leader looks `sha` up in its
+   * cache.
+   */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
   readonly steps: readonly Step[];
-  /** Lets the only step block. */
+  /** Set if the pipeline is a single step that may block, such as BLPOP. */
   readonly ticket?: Ticket | undefined;
-  /** Lets the only step of a query return its reply in parts. 0 requests the first one. */
+  /** Set if the pipeline is a single read whose reply may come in parts. 0 requests the first part. */
   readonly cursor?: number | undefined;
-  /** Asks for `CallResult.scriptKeys` and `CallResult.record`. */
+  /** Asks the leader to report which keys the scripts have read and written. CLIENT TRACKING needs them. */
   readonly wantsScriptKeys?: boolean | undefined;
   /**
-   * The sender has dropped an earlier result of this query, so statistics, MONITOR and the like must not see
-   * it again. Feature level 5.
+   * Set if the query is sent again because its first result was dropped. Statistics and MONITOR then skip it.
+   * Needs feature level 5.
    */
   readonly isRepeat?: boolean | undefined;
 }
@@ -38,31 +39,35 @@ export interface Pipeline {
 export interface Ticket {
   readonly node: NodeId;
   readonly client: number;
-  /** `Blocked.order` of the previous attempt; 0 for the first one. */
+  /**
+   * The client's place in the queue of blocked clients, as assigned by the leader; 0 at the first attempt.
+   */
   readonly order: number;
 }
 
 /**
- * The step has found nothing, and its reply is that of a timeout. The leader will tell the ticket's node when
- * to send it again.
+ * A blocking command, such as BLPOP, has found no data. Its reply is the one to use if it times out. The
+ * leader tells the client's node when to send the command again.
  */
 export interface Blocked {
   readonly order: number;
-  /** 0: no limit. */
+  /** How long the command may block; 0 means forever. */
   readonly timeoutMs: number;
-  /** What to send instead of the step, unless it is empty. */
+  /**
+   * The command to send on retry, or empty to resend the original. XREAD uses this to replace `$` by an id.
+   */
   readonly args: Arguments;
 }
 
-/** The reply is one of several parts. */
+/** Marks a reply as one part of a long reply, which the sender fetches with several queries. */
 export interface Part {
-  /** Also true if the leader did not know the cursor, and has started again. */
+  /** Whether this part begins the reply. A leader that does not know the request's cursor starts over. */
   readonly isFirst: boolean;
-  /** Requests the next part; 0: this is the last one. */
+  /** The cursor with which to request the next part, or 0 if this part is the last. */
   readonly cursor: number;
 }
 
-/** What is atomic and has one reply: a command, or a MULTI block. */
+/** The unit that runs atomically and has one reply: a command, or a MULTI block. */
 export type Step = Arguments | MultiBlock;
 
 export interface MultiBlock {
@@ -72,34 +77,33 @@ export interface MultiBlock {
 
 export interface CallResult {
   /**
-   * The RESP replies of the first steps. The other steps were not executed, and the sender must send them
-   * again. No reply at all means that the receiver needs the texts of the scripts.
+   * One RESP reply for each step that was executed. The sender must resend the remaining steps. An empty list
+   * means that the leader lacks a script, so the sender must add the scripts' source code.
    */
   readonly replies: readonly Uint8Array[];
   /**
-   * The client's node publishes these, because the writes that they may announce are committed once it has
-   * the result.
+   * Pub/Sub messages that the steps have published. The client's node delivers them when it gets this result,
+   * so subscribers hear of a write only after it is committed.
    */
   readonly messages: readonly PublishedMessage[];
   readonly blocked?: Blocked | undefined;
   readonly part?: Part | undefined;
-  /** For each reply. */
+  /** One item for each reply. Present only if the pipeline has set `wantsScriptKeys`. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
-  /**
-   * Only together with `scriptKeys`. `undefined`: the steps have changed nothing, or the leader runs version
-   * 0.3.0.
-   */
+  /** Set if the pipeline has `wantsScriptKeys` and has changed keys. Version 0.3.0 never sets it. */
   readonly record?: WrittenRecord | undefined;
 }
 
-/** Identifies the log record of a call, and so its key events: a shard uses each revision once. */
+/**
+ * Identifies the log record that a call wrote. With it, CLIENT TRACKING NOLOOP recognizes a client's own
+ * writes.
+ */
 export interface WrittenRecord {
   readonly revision: number;
-  /** The shards that the record changes. */
   readonly shards: readonly ShardId[];
 }
 
-/** The keys of the commands that the scripts of a step have called. */
+/** The keys that the scripts of a step have read and written. */
 export interface ScriptKeys {
   readonly read: readonly Uint8Array[];
   readonly written: readonly Uint8Array[];
@@ -210,7 +214,7 @@ export function encodeResult(
       writeList(writer, written);
     }
     if (record === undefined) return;
-    // Version 0.3.0 stops reading before these items.
+    // These items come last so that version 0.3.0, which does not know them, can ignore them.
     writer.uint(record.revision);
     writer.arrayHeader(record.shards.length);
     for (const shard of record.shards) writer.uint(shard);

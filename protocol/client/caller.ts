@@ -19,7 +19,6 @@ export function callerOf(request: ClientRequest): Caller | undefined {
   return (request as Called).caller;
 }
 
-/** Returns a copy of `request` that runs on behalf of `caller`. */
 export function withCaller(request: ClientRequest, caller: Caller | undefined): ClientRequest {
   const copy: ClientRequest & Called = { ...request };
   copy.caller = caller;

@@ -14,14 +14,14 @@ import type { ClientRequest, ClientResponse } from "../messages.ts";
 /** A clock value counts _moments_ since the Unix epoch. One millisecond has this many moments. */
 export const MOMENTS_PER_MS = 2048;
 /**
- * How long an attempt of a write may take to reach the replica that coordinates it. A client that gives up
- * sooner advances its clock to the attempt's limit, which pushes the nodes' clocks up to this far ahead of
- * real time. So this value must be far below the clock skew that nodes tolerate (`AHEAD_MS_MAX`).
+ * How long a write may take to reach a replica. A client that gives up on the write moves its logical clock
+ * forward by up to this much, and the nodes' clocks follow. So this value must be far below the clock skew
+ * that nodes tolerate (`AHEAD_MS_MAX`, 10 s).
  */
 const ATTEMPT_MS = 1_000;
 /**
- * Replaces `ATTEMPT_MS` when the client's clock is already ahead of real time. It is small, so that a series
- * of failed attempts advances the clocks only a little.
+ * A write's highest allowed timestamp is at least this far above the client's logical clock, even if that
+ * clock is ahead of real time. It is small because each abandoned attempt advances the clock by this much.
  */
 const ATTEMPT_AHEAD_MS = 100;
 
@@ -35,7 +35,7 @@ export function clockOf(message: ClientRequest | ClientResponse): number | undef
   return (message as Clocked).clock;
 }
 
-/** Modifies `message` in place, so other code must not share it. */
+/** Attaches a clock value to `message` in place, so other code must not share the message. */
 export function setClock(message: ClientRequest | ClientResponse, clock: number): void {
   (message as Clocked).clock = clock;
 }
@@ -48,7 +48,7 @@ export function timeOf(response: ClientResponse): number {
   return (response as Clocked).timeMs ?? 0;
 }
 
-/** The time is only sent if the response also has a clock. */
+/** Attaches the node's estimate of real time. It is sent only if `setClock` is also called on `response`. */
 export function setTime(response: ClientResponse, timeMs: number): void {
   (response as Clocked).timeMs = timeMs;
 }
@@ -60,7 +60,7 @@ export function limitOf(request: ClientRequest): number | undefined {
   return (request as Clocked).limit;
 }
 
-/** The limit is only sent if the request also has a clock. */
+/** Sets the highest timestamp that the write may get. It is sent only if `setClock` is also called. */
 export function setLimit(request: ClientRequest, limit: number): void {
   (request as Clocked).limit = limit;
 }
@@ -72,9 +72,8 @@ export function clearClock(request: ClientRequest): void {
 }
 
 /**
- * Returns the limit for an attempt that is sent at `nowMs` since the Unix epoch. `clock` is the highest clock
- * value that the sender has seen. `patience` multiplies `ATTEMPT_MS`, and is above 1 if the previous attempt
- * arrived too late.
+ * Returns the highest timestamp that a write sent at `nowMs` (Unix time) may get. `clock` is the highest
+ * clock value that the sender has seen. A `patience` above 1 gives a retry more time to arrive.
  */
 export function limitAt(nowMs: number, clock: number, patience = 1): number {
   const ahead = clock + ATTEMPT_AHEAD_MS * MOMENTS_PER_MS;

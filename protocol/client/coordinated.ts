@@ -10,7 +10,6 @@ import type { TransactionRequest } from "./transaction-messages.ts";
 export const COORDINATED = 92;
 export const COORDINATOR_SHARD: ShardId = shardId(0);
 
-/** The requests that can use several keys atomically. */
 export type AtomicRequest = Batch | TransactionRequest | Call | Query;
 
 export function isAtomicRequest(request: { readonly kind: string }): request is AtomicRequest {
@@ -30,9 +29,9 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 }
 
 /**
- * The weight (see `weightOf`) at which no more steps are added to a batch of the coordinator, or to a
- * pipeline that a node sends to the coordinator. A larger batch would lock keys for steps that do not fit
- * into its log record.
+ * The coordinator adds no more steps to a batch once the batch's estimated size in the log reaches this many
+ * bytes. Further steps would lock keys, but not fit into the log record. Pipelines that are sent to the
+ * coordinator have the same limit.
  */
 export const BATCH_WEIGHT_MAX = 512 * 1024;
 const KEY_WEIGHT = 80;

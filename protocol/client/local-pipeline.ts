@@ -8,11 +8,11 @@ import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
 import type { Call, Query } from "./data-messages.ts";
 
 export interface LocalPipeline extends Pipeline {
-  /** About the encoded size. */
+  /** An estimate of the pipeline's size when encoded. */
   readonly bytes: number;
 }
 
-/** If `pipeline` is set, `commands` is empty. */
+/** A call or query that may carry its steps unencoded in `pipeline`, in which case `commands` is empty. */
 export type LocalCall = (Call | Query) & { readonly pipeline?: LocalPipeline | undefined };
 
 const scratch = new ByteWriter();

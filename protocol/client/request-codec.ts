@@ -54,8 +54,8 @@ export function encodeRequest(
     }
     if (clock !== undefined) writer.uint(clock);
     if (limit !== undefined) writer.uint(limit);
-    // A frame's length excludes the length field and includes the checksum. So far the length field is
-    // written and the checksum is not. Both have four bytes, so the bytes written equal the final length.
+    // This equals the frame's length: it counts the 4-byte length field in place of the missing 4-byte
+    // checksum.
     const length = writer.length - mark;
     if (length > CLIENT_FRAME_BYTES_MAX) {
       throw new ProtocolError(
@@ -70,7 +70,7 @@ export function encodeRequest(
   endFrame(writer, mark);
 }
 
-/** Like `decodeForwarded`, but for a request from a client, which must not name a caller. */
+/** Decodes a request from a client. Unlike a node, a client may not say on behalf of which user it acts. */
 export function decodeRequest(frame: Frame): ClientRequest {
   return decode(frame, false);
 }

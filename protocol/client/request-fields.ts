@@ -61,8 +61,8 @@ export function endKeyBody(writer: ByteWriter, { keyspace, quorum }: InKeyspace)
 }
 
 /**
- * Reads the header that `beginKeyBody` wrote, and returns the number of optional items after the first
- * `count`: 0, 1 or 3. Throws `ProtocolError` (BAD_REQUEST).
+ * Reads the array header of a request body with `count` required items. Returns how many optional items
+ * follow: 0, 1 (a keyspace) or 3 (also a consistency level and a context). Throws `ProtocolError`.
  */
 export function expectKeyBody(reader: CborReader, count: number): number {
   const found = reader.arrayHeader();
@@ -78,7 +78,7 @@ export function decodeKeyspace(reader: CborReader, more: number): KeyspaceId | u
   return more > 0 ? decodeKeyspaceId(reader) : undefined;
 }
 
-/** Reads the optional consistency level and context of a leaderless write, which follow the keyspace. */
+/** Reads the consistency level and context of a leaderless write. `more` is the result of `expectKeyBody`. */
 export function decodeQuorumWrite(reader: CborReader, more: number): QuorumWrite | undefined {
   if (more < 3) return undefined;
   const level = reader.takeNil() ? undefined : decodeQuorumLevel(reader);

@@ -41,7 +41,6 @@ export const REQUEST_TYPES = Object.fromEntries(
 const BY_TYPE: (RequestKind<ClientRequest> | undefined)[] = [];
 for (const kind of Object.values(REQUEST_KINDS)) BY_TYPE[kind.type] = kind;
 
-/** The kind with this frame type, if there is one. */
 export function kindOfType(type: number): RequestKind<ClientRequest> | undefined {
   return BY_TYPE[type];
 }

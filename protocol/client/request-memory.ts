@@ -5,7 +5,6 @@ import type { LocalCall } from "./local-pipeline.ts";
 import { REQUEST_KINDS } from "./request-kinds.ts";
 import { itemsOf, type KeyComparison, type KeyOperation } from "./transaction-messages.ts";
 
-/** The fields of a request that hold bytes, by name. */
 type ByteFields = { [name: string]: Uint8Array | undefined };
 
 /** The approximate memory overhead of a request, in addition to its keys and values. */
@@ -16,8 +15,7 @@ const ITEM_BYTES = 64;
 const PINNED_TIMES_MAX = 2;
 
 /**
- * Estimates the memory that a request occupies. Its keys and values are usually views of a receive buffer
- * that also holds other requests, so the request may keep much more memory alive. `unpinned` prevents that.
+ * Estimates the memory that a request occupies, without the rest of any buffer that its bytes are views of.
  */
 export function bytesOfRequest(request: ClientRequest): number {
   let bytes = REQUEST_BYTES;
@@ -63,7 +61,6 @@ export function unpinned<Request extends ClientRequest>(request: Request): Reque
   });
 }
 
-/** A copy of the request in which `change` has replaced each key and value. */
 function withBytes<Request extends ClientRequest>(
   request: Request,
   change: (bytes: Uint8Array) => Uint8Array,

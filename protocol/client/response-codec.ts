@@ -46,7 +46,6 @@ export const RESPONSE_TYPES = {
   error: 191,
 } as const satisfies Record<ClientResponse["kind"], number>;
 
-/** Writes the response to the request `requestId` as a frame. */
 export function encodeResponse(writer: ByteWriter, response: ClientResponse, requestId: number): void {
   const clock = clockOf(response);
   const flags = clock === undefined ? 0 : FLAG_CLOCK;
@@ -169,7 +168,7 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
   }
 }
 
-/** Reads a body that is a CBOR array. */
+/** Reads the body of a response of the frame type `type`. It handles only the bodies that are CBOR arrays. */
 export function decodeResponseBody(type: number, reader: CborReader): ClientResponse {
   switch (type) {
     case RESPONSE_TYPES.pong:

@@ -1,4 +1,4 @@
-/** The rows of `REQUEST_KINDS` (`request-kinds.ts`) that describe write requests. */
+/** How each kind of write request is encoded, routed and retried. */
 
 import { ProtocolError } from "../errors.ts";
 import { BATCH_KEYS_MAX } from "../limits.ts";

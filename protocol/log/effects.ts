@@ -1,6 +1,6 @@
 /**
- * A record of effects holds what one request did when the leader executed it. The log has these records from
- * feature level 3 on. Replicas apply a record without knowing its commands, and never refuse it.
+ * The log record that holds what one request did on the leader: its mutations and its response. Replicas
+ * apply the record without running the request again, and never refuse it. It needs feature level 3.
  * `docs/internals/formats/raft-log.md` describes the bytes.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
@@ -12,7 +12,7 @@ import { decodeMutation, encodeMutation, type Mutation } from "./mutations.ts";
 
 export interface Effects {
   readonly kind: "effects";
-  /** The revision of the keys that the record writes. A record without mutations takes no new revision. */
+  /** The revision that the written keys get. A record without mutations does not advance the revision. */
   readonly revision: number;
   /** The response to store for retries, or `undefined` if the request has no session. */
   readonly completion: Completion | undefined;
@@ -22,7 +22,6 @@ export interface Effects {
 
 /** The response that a session must give to a retry of the request. */
 export interface Completion {
-  /** The shard of the session. */
   readonly shard: ShardId;
   readonly stamp: SessionStamp;
   readonly response: WriteResponse;

@@ -1,11 +1,9 @@
 /**
- * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`,
- * `split`, `restore`, and the commands of transactions across groups (`batch-commands.ts`). Below feature
- * level 3, the log has no records of effects. Instead it holds writes as clients sent them, and the format of
- * `legacy-effects.ts`.
+ * The commands in a group's log. Most are records of effects (`effects.ts`). Below feature level 3, the log
+ * instead holds writes as clients sent them, and the records of `legacy-effects.ts`.
  *
  * A command is encoded as one type byte and a body. All types are below 24, so that byte is also a CBOR
- * integer, and consecutive commands form a CBOR sequence (RFC 8742). `decodeLogCommand` reads one at a time.
+ * integer, and consecutive commands form a CBOR sequence (RFC 8742).
  *
  * A _requirement_ between two commands states the feature level that the following commands need. A node that
  * does not support that level stops, with an error that names the required version.
@@ -22,9 +20,8 @@ import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 
 /**
- * Tells a group which keyspaces exist after the cluster has dropped `drops` keyspaces in total. The group
- * deletes the keys of each keyspace whose id is below `next` and is not in `live`. Only nodes propose this
- * command; a client cannot send it.
+ * Makes a group delete the keys of dropped keyspaces: those whose id is below `next` and not in `live`.
+ * `drops` counts all keyspaces that the cluster has ever dropped. Clients cannot send this command.
  */
 export interface KeepKeyspaces {
   readonly kind: "keepKeyspaces";
@@ -35,8 +32,7 @@ export interface KeepKeyspaces {
 }
 
 /**
- * Records that a client has used several shards atomically, which keeps the group from splitting
- * automatically.
+ * Keeps the group from splitting automatically, because a client has used several of its shards atomically.
  */
 export interface Pin {
   readonly kind: "pin";
@@ -52,8 +48,8 @@ export interface Split {
   readonly kind: "split";
   readonly at: ShardId;
   /**
-   * If set, the shards from `at` on are deleted, and no group is created. A group that was recovered from a
-   * replica older than its split does this if the group that was split off still exists.
+   * If set, the shards from `at` on are deleted instead of moved. Recovery uses this for an outdated replica
+   * that has missed a split, if the group that was split off still has those shards on other nodes.
    */
   readonly discardsChild: boolean;
 }
@@ -86,7 +82,7 @@ const SPLIT = 16;
 const RESTORE = 17;
 const BATCH_COMMAND = 18;
 
-/** The writes that the log holds as clients sent them. */
+/** The writes that can appear in the log as clients sent them, rather than as their effects. */
 export type LoggedWrite = Exclude<WriteRequest, Call | RestoreData>;
 
 export type LogCommand =
@@ -200,8 +196,8 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
-  // The cast is safe because the log never holds a `call`, whose type does not fit into a one-byte CBOR
-  // integer.
+  // The cast excludes `call`, which cannot occur here: the log has only types below 24, and `call`'s is
+  // higher.
   return kind.decode(reader) as LoggedWrite;
 }
 

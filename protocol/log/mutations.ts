@@ -8,8 +8,8 @@ import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
 import { KEYSPACE_ID_MAX } from "../limits.ts";
 
 /**
- * Each kind of mutation is described at the method of `Transaction` with the same name. A mutation that edits
- * a key or page (see `Edit`) requires that key or page to exist.
+ * One change of stored data, made by the method of `Transaction` with the same name. `splice`, `setDeadline`
+ * and `editPage` require their key or page to exist.
  */
 export type Mutation = KeyMutation | PageMutation | (InShard & { readonly kind: "clear" });
 
@@ -45,8 +45,7 @@ export interface Splice {
 
 interface Replacing extends OnKey {
   /**
-   * The deadline under which the expiry index lists the key before this mutation, or 0 if the key is not
-   * listed.
+   * The key's previous deadline in the expiry index, so that the old index entry can be removed; 0 if none.
    */
   readonly indexedDeadline: number;
 }
@@ -90,7 +89,9 @@ const KINDS: readonly Mutation["kind"][] = [
   "deletePages",
   "copyPages",
 ];
-/** These events are stored as their index plus one. Any other event is stored as 0 and its name. */
+/**
+ * To save space, the log stores these events as their index plus one, and others as 0 followed by the name.
+ */
 const FREQUENT_EVENTS: readonly string[] = ["set", "del", "expire", "incrby", "", "expired"];
 
 export function encodeMutation(writer: ByteWriter, mutation: Mutation): void {

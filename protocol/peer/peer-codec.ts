@@ -84,7 +84,7 @@ export function encodeChallenge(writer: ByteWriter, challenge: PeerChallenge): v
   endFrame(writer, mark);
 }
 
-/** Throws `ProtocolError` (BAD_REQUEST). */
+/** Decodes the challenge of the peer handshake. Throws `ProtocolError` (BAD_REQUEST). */
 export function decodeChallenge({ body }: Frame): PeerChallenge {
   return challengeSchema(decodeObject(body), "challenge");
 }
@@ -117,7 +117,6 @@ export function decodeReports(frame: Frame): readonly ConfigurationReport[] {
   return reportsSchema(decodeObject(frame.body), "reports");
 }
 
-/** Writes a ping, which has no body. */
 export function encodePeerPing(writer: ByteWriter, requestId: number, flags = 0): void {
   endFrame(writer, beginFrame(writer, PEER_TYPES.ping, flags, requestId));
 }
@@ -138,9 +137,8 @@ export function decodePeerPong({ body }: Frame): number | undefined {
 }
 
 /**
- * Begins a bundle, the frame that carries Raft messages. Pass the result to `endBundle`. `header` is sent in
- * the request id field, and lets the receiver estimate the age of the messages
- * (`src/peers/message-dates.ts`). A header of 0 carries no such information.
+ * Begins a bundle, the frame that carries Raft messages. Pass the result to `endBundle`. `header` takes the
+ * place of the request id. It holds frame numbers from which the receiver estimates the messages' age, or 0.
  */
 export function beginBundle(writer: ByteWriter, flags = 0, header = 0): number {
   const mark = beginFrame(writer, PEER_TYPES.raft, flags, header);

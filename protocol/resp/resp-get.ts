@@ -17,10 +17,7 @@ export interface FoundGet {
 
 /** The bytes of a GET that precede the length of its key, as client libraries send them. */
 const HEAD = utf8("*2\r\n$3\r\nGET\r\n$");
-/**
- * The offset of the command name in `HEAD`. Checking the name's first letter, in upper or lower case, quickly
- * rules out most other commands.
- */
+/** The offset of the `G` of `GET` in `HEAD`. */
 const NAME_AT = 8;
 const CAPITALS = utf8("GET");
 const SMALL_LETTERS = utf8("get");
@@ -39,8 +36,8 @@ const keys = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => keyBytes.s
 const found: FoundGet = { name: CAPITALS, key: keyBytes, end: 0 };
 
 /**
- * Parses the GET that begins at `start`. Returns `undefined` unless `bytes[start, end)` begins with a
- * complete GET whose key has 1 to `KEY_BYTES_MAX` bytes. In that case the caller must use the general parser.
+ * Parses a GET at the beginning of `bytes[start, end)`. Returns `undefined` for another command, an
+ * incomplete one, or a key that is empty or longer than `KEY_BYTES_MAX`. The general parser handles those.
  */
 export function findGet(bytes: Uint8Array, start: number, end: number): FoundGet | undefined {
   let at = start + HEAD.length;

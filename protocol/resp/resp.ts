@@ -50,10 +50,7 @@ const ZERO = 0x30;
 const NOTHING = new Uint8Array(0);
 /** `#readLength` returns this if the line is incomplete. */
 const INCOMPLETE = Number.NEGATIVE_INFINITY;
-/**
- * An incomplete command is copied out of a mostly unused buffer above this size, so that the buffer can be
- * freed.
- */
+/** A buffer above this size is replaced by a small one if it holds only a short, incomplete command. */
 const PINNED_BYTES_MAX = 16 * 1024;
 
 /**
@@ -75,8 +72,7 @@ export class RespReader {
   readonly #limits: RespLimits;
   #buffer: Uint8Array = NOTHING;
   /**
-   * Offsets in `#buffer`: the start of the current command, the read position, and the end of the received
-   * bytes.
+   * Offsets in `#buffer`: where the current command starts, the read position, and where received bytes end.
    */
   #start = 0;
   #at = 0;
@@ -139,9 +135,8 @@ export class RespReader {
   }
 
   /**
-   * Returns the next command if it is a complete GET with a short key, without consuming it (see `skip`).
-   * Otherwise returns `undefined`, and the caller must use `next`. All readers share the result object, so it
-   * is valid only until the next `peekGet` on any reader.
+   * A fast path for GET. Returns the next command if it is a complete GET with a short key; call `skip` to
+   * consume it. The result is valid only until the next `peekGet` on any reader.
    */
   peekGet(): FoundGet | undefined {
     return this.#missing > 0 ? undefined : findGet(this.#buffer, this.#at, this.#end);
@@ -189,8 +184,7 @@ export class RespReader {
     const waiting = this.#end - this.#start;
     const whole = this.#wholeBytes;
     const hasPart = this.bufferedBytes >= whole * ARRIVED_PART;
-    // Doubling the buffer keeps the cost linear if a command has many long arguments or arrives in many
-    // pieces.
+    // Doubling the size keeps the total cost of copying linear, however often the buffer grows.
     this.#move(Math.max(hasPart ? whole : 0, 2 * waiting, waiting + ROOM_BYTES));
   }
 
@@ -259,7 +253,7 @@ export class RespReader {
       const from = this.#start + spans[i]!;
       command.push(partOf(this.#buffer, from, from + spans[i + 1]!));
     }
-    // One command with very many arguments must not cost memory until the connection closes.
+    // Free the array if a command with very many arguments has made it large.
     if (spans.length > 1024) this.#spans = [];
     this.#start = this.#at;
     return command;
@@ -320,7 +314,6 @@ export class RespReader {
     return parts;
   }
 
-  /** Frees memory that an idle connection does not need. */
   #freeMemory(): void {
     const waiting = this.#end - this.#start;
     if (waiting === 0) {
@@ -368,7 +361,7 @@ function fail(message: string): never {
 
 /** Writes replies. For types that RESP2 does not have, it writes what Redis writes to RESP2 clients. */
 export class RespWriter {
-  /** `HELLO 3` changes it to 3. */
+  /** The RESP version of the connection. A client selects 3 with `HELLO 3`. */
   protocolVersion: 2 | 3 = 2;
   /** Errors written so far. */
   errors = 0;
@@ -380,12 +373,10 @@ export class RespWriter {
     this.#out = out;
   }
 
-  /** Bytes written so far. */
   get length(): number {
     return this.#out.length;
   }
 
-  /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     this.#out.truncate(length);
   }
@@ -430,7 +421,6 @@ export class RespWriter {
     this.#out.u16(CRLF);
   }
 
-  /** Writes `text` as a bulk string in UTF-8. */
   text(text: string): void {
     this.bulk(utf8(text));
   }

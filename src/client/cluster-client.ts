@@ -111,7 +111,6 @@ export class Client {
   readonly #commands: CommandRunner;
   readonly #feeds: FeedSources;
   readonly #keyspace: Keyspace | undefined;
-  /** Runs requests on keys, in the client's keyspace. */
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
   readonly keyspaceName: string;
@@ -145,8 +144,8 @@ export class Client {
   }
 
   /**
-   * Sends `commands` as one pipeline to the leader of the shard of `key` (see `CommandRunner.pipeline`).
-   * `flotilla import` uses this.
+   * Sends `commands` as one pipeline to the leader of the shard of `key`, without retries. A reply of
+   * `undefined` means that the command's outcome is unknown. `flotilla import` uses this.
    */
   static async pipeline(
     client: Client,
@@ -402,7 +401,7 @@ export class Client {
    * to several groups, the result has the revision 0.
    */
   compareAndRun(request: ConditionalOperations): Promise<TransactionResult> {
-    // `checkMethods` has converted the argument.
+    // The cast is safe: the wrapper that `checkMethods` installs has already parsed `request`.
     return compareAndRun(this.#keys, request as unknown as TransactionLists, "compareAndRun");
   }
 
@@ -604,8 +603,8 @@ export class Client {
 
   /**
    * Sets the number of voters of every Raft group. Resolves when the change is committed, before the replicas
-   * move. The result lists warnings, for example that the groups will split permanently. `dryRun` changes
-   * nothing, and returns the same warnings.
+   * move. Returns warnings, for example that the change causes splits, which cannot be undone. `dryRun`
+   * changes nothing, and returns the same warnings.
    */
   async setReplicas(
     replicas: number,
@@ -777,7 +776,7 @@ export class Client {
 
   async #command(args: readonly CommandArgument[], options: CommandOptions | undefined): Promise<BytesReply> {
     try {
-      // `checkMethods` has converted the arguments.
+      // The cast is safe: the wrapper that `checkMethods` installs has converted the arguments to bytes.
       return await this.#commands.run(args as readonly Uint8Array[], this.#keyspace, options?.signal);
     } catch (error) {
       throw error instanceof FlotillaError ? atCaller(error, undefined) : rejectionFor("command", error);

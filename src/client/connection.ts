@@ -27,27 +27,23 @@ import { parseAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
-/** Receives the results of requests, and the events of connections. */
 export interface ConnectionOwner {
   answered(pending: PendingRequest, response: ClientResponse): void;
-  /**
-   * The connection failed. If `sent` is true, the node may have received the request; otherwise it has not.
-   */
+  /** The connection failed. The node may have received the request only if `sent` is true. */
   undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
   /**
-   * `address` has been silent for `quietMs`. The owner may `forget` the request here and send it to another
-   * node.
+   * The node has been silent for `quietMs`. The owner may remove the request from this connection with
+   * `forget`, and send it to another node.
    */
   quiet(pending: PendingRequest, address: string): void;
   /** The node has pushed a new topology, because this client has subscribed to topology changes. */
   pushed(response: ClientResponse, address: string): void;
-  /** The request cannot be encoded. */
   unsendable(pending: PendingRequest, error: ProtocolError): void;
   /** Connecting failed, or the connection was lost. Called before `undelivered` for each of its requests. */
   unreachable(address: string): void;
 }
 
-/** Why connecting failed, if an immediate retry would fail in the same way. */
+/** A failure to connect that an immediate retry cannot fix, such as a refused connection. */
 export interface ConnectFailure {
   readonly code: ErrorName;
   readonly message: string;
@@ -56,7 +52,7 @@ export interface ConnectFailure {
 export const NOT_LISTENING: ConnectFailure = { code: "UNAVAILABLE", message: "connection refused" };
 
 export interface ConnectionOptions {
-  /** The timeout for connecting and the exchange of preambles. */
+  /** The timeout for connecting, including the exchange of the protocol's opening bytes. */
   readonly connectTimeoutMs: number;
   readonly quietMs: number;
   readonly silenceMs: number;
@@ -81,7 +77,6 @@ const LOGIN_TIMES = 5;
 /** The request id of the login. The ids of other requests begin at 1. */
 const LOGIN_ID = 0;
 
-/** The parts of the environment that a connection uses. */
 export interface ConnectionEnv {
   readonly clock: Clock;
   readonly transport: Pick<Transport, "connect">;
@@ -111,10 +106,7 @@ export class NodeConnection implements ConnectionHandler {
   #silenceTimer: Timer | undefined;
   /** How long the node has been silent while requests were waiting. */
   #silentMs = 0;
-  /**
-   * Set while all pending requests are long polls of watchers. The next check for silence then comes after
-   * `REST_MS`, which is later than usual.
-   */
+  /** Set while only watchers wait for responses. The node is then pinged less often, every `REST_MS`. */
   #isResting = false;
   #quiet = false;
   #wasReady = false;
@@ -445,8 +437,7 @@ export class NodeConnection implements ConnectionHandler {
   #watchForSilence(): void {
     const { quietMs, silenceMs } = this.#options;
     const intervalMs = Math.min(quietMs, silenceMs) / 2;
-    // A watcher always has a request pending. If only watchers are waiting, ping the node less often, as long
-    // as it answers the pings.
+    // A watcher's request stays unanswered until a key changes, so silence is normal: ping less often.
     this.#isResting = this.#silentMs === 0 && !this.#quiet && this.#hasOnlyWatchers();
     this.#silenceTimer = this.#env.clock.timer(this.#isResting ? REST_MS : intervalMs, () => {
       this.#silenceTimer = undefined;
@@ -456,9 +447,8 @@ export class NodeConnection implements ConnectionHandler {
         return;
       }
       const queuedBytes = this.#connection!.queuedBytes;
-      // Count silence in timer intervals, not by the clock. Otherwise a pause of this process, in which it
-      // can't receive answers, would look like a silent node. A node that accepts bytes of a large request is
-      // not silent either.
+      // If the send queue has shrunk, the node is receiving and counts as alive. Otherwise add one interval,
+      // not the elapsed time, so that a pause of this process is not mistaken for silence of the node.
       if (queuedBytes < this.#queuedBytes) this.#silentMs = 0;
       else this.#silentMs += intervalMs;
       this.#queuedBytes = queuedBytes;

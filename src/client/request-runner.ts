@@ -1,21 +1,16 @@
 /**
- * Runs requests: chooses the node, handles the answer, and retries until the deadline if that is safe. It is
- * safe to retry
+ * Runs requests: chooses the node, handles the answer, and retries until the deadline. Each promise therefore
+ * settles, whatever the network does. It is safe to retry
  *
  * - reads, administrative requests, and the opening of a session;
  * - a write that was never sent, or whose error says that nothing was done;
- * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp:
- *   the retry has the same stamp, so the shard executes it once;
- * - any write to a leaderless keyspace except an increment: if an earlier attempt arrives late, it loses
- *   against all later writes.
+ * - a write with an unknown outcome, if it has a session stamp, because the shard executes a stamp once;
+ * - any write to a leaderless keyspace except an increment, because a late attempt loses against later
+ *   writes.
  *
- * An atomic request whose keys belong to several groups goes to the coordinator. A client that has not yet
- * learned of a split sends the request to one group, which responds with CROSS_SHARD. Only after that
- * response may the client resend the request to the coordinator. The group's session has stored the response,
- * so a delayed attempt cannot also run in the group.
- *
- * Every request is in the list of deadlines until it ends, so each promise settles, whatever the network
- * does.
+ * An atomic request whose keys belong to several groups goes to the coordinator. If the client has sent it to
+ * one group instead, it waits for that group's CROSS_SHARD error before it turns to the coordinator.
+ * Otherwise both the group and the coordinator might execute the request.
  */
 
 import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
@@ -57,12 +52,11 @@ import { type SessionOwner, ShardSession } from "./session.ts";
 import { TopologyCache } from "./topology-cache.ts";
 import { WriteWindow } from "./write-window.ts";
 
-/** The parts of the environment that a client uses. */
 export interface ClientEnv extends ConnectionEnv {
   readonly random: Random;
 }
 
-/** How often a client sent requests to the right node. */
+/** Statistics on how often a client's requests were redirected. */
 export interface ClientCounts {
   /** Requests on keys and shards since the client was opened. */
   readonly requests: number;
@@ -70,7 +64,7 @@ export interface ClientCounts {
   readonly redirected: number;
 }
 
-/** `ClientOptions` with all defaults. */
+/** `ClientOptions` with the defaults filled in. */
 export interface RunnerOptions {
   readonly addresses: readonly string[];
   readonly requestTimeoutMs: number;
@@ -85,25 +79,24 @@ export interface RunnerOptions {
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
 /**
- * When many requests lack a leader, most stop retrying until `LeaderSearch` finds one. After this time they
- * retry anyway, because a node may be able to forward them.
+ * While leaders are unknown, only a limited number of requests keep retrying; the rest wait until a leader is
+ * found. After this time the waiting requests retry anyway, because a node may be able to forward them.
  */
 const HELD_MS = 2000;
 /**
- * After this many redirects in a row the client waits before it follows the next one, since the hints may be
- * outdated too.
+ * The client follows this many redirects of a request without a delay. After that it backs off, because the
+ * nodes evidently do not know the current leader.
  */
 const REDIRECTS_AT_ONCE = 3;
 /**
- * After this many redirects to a leader that the client cannot reach, a failover would have ended. So the
- * leader is probably alive and unreachable only from this client, and the client asks the redirecting node to
- * forward its requests.
+ * If a request is redirected this often to a leader that the client cannot reach, the client asks the
+ * redirecting node to forward its requests. A dead leader would have been replaced by then, so the fault is
+ * probably in the network between the client and the leader.
  */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more than this many unanswered requests may just be busy, so the client does not
- * resend them until it knows another leader. Otherwise followers would redirect the requests back, and each
- * stall would double the leader's work.
+ * A silent leader with more than this many unanswered requests is probably just busy. The client does not
+ * resend them elsewhere until it knows of a new leader, because followers would only redirect them back.
  */
 const BACKLOG_REQUESTS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
@@ -125,10 +118,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #connections = new Map<string, NodeConnection>();
   readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
-  /**
-   * The unanswered `openSession` requests. A write that times out while it waits for its session reports why
-   * the session could not be opened.
-   */
+  /** The unanswered `openSession` requests, kept to explain the timeout of a write that waits for one. */
   readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;
   /**
@@ -147,7 +137,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #replicaChoice = new ReplicaChoice();
   /** The cluster's time, as learned from the topology and from the responses of leaderless keyspaces. */
   readonly #time = new ClusterTime();
-  /** Limits the writes in flight to leaderless keyspaces. There is one window for each shard. */
+  /** For each shard, a limit on the writes to leaderless keyspaces that are in flight. */
   readonly #windows: (WriteWindow | undefined)[] = [];
   #routed = 0;
   #misrouted = 0;
@@ -202,7 +192,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return { requests: this.#routed, redirected: this.#misrouted };
   }
 
-  /** Set if the client has never reached the cluster, and none of its addresses is worth a retry. */
+  /**
+   * Set if the client has never reached the cluster, and every address has failed in a way that a retry
+   * cannot fix.
+   */
   get connectFailure(): ConnectFailure | undefined {
     if (this.shards > 0) return undefined;
     const failures = this.#options.addresses.map((address) => this.#connections.get(address)?.connectFailure);
@@ -222,7 +215,6 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#env.clock.endOfTurn(callback);
   }
 
-  /** Resolves after `delayMs`. */
   pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.timer(delayMs, resolve));
   }
@@ -313,8 +305,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#retryLater(pending);
     } else if (response.kind === pending.answer.kind) {
       this.#settle(pending);
-      // Record the address that served the snapshot, because its pages must be requested through the same
-      // address.
+      // Add the node's address to a snapshot, because the snapshot's pages must be requested from that node.
       pending.resolve(
         pending.answer.pick(response.kind === "snapshot" ? { ...response, address } : response),
       );
@@ -346,8 +337,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   quiet(pending: PendingRequest, address: string): void {
     if (pending.settled || pending.address !== undefined) return;
     const isSent = pending.connection!.has(pending);
-    // Do not resend a `changeUser`. It may revoke the caller's own permission, as creating the first user
-    // does, and a second attempt would then be denied.
+    // Do not resend a `changeUser`. If the first attempt has revoked this client's own permissions, the
+    // second would be denied, although the change has succeeded.
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
@@ -388,8 +379,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #learn(topology: Topology | undefined): void {
     if (topology !== undefined) {
       this.#time.heard(topology.timeMs ?? 0, this.#env.clock.nowMs());
-      // `replace` returns true if the topology is that of another cluster, where the old sessions do not
-      // exist.
+      // `replace` returns true if the nodes now belong to a different cluster, which lacks the old sessions.
       if (this.#topology.replace(topology)) this.#sessions = [];
       this.#closeOldConnections();
     }
@@ -484,8 +474,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #dispatch(pending: PendingRequest): void {
-    // `close` fails the requests one by one. Each failure may admit a request that was waiting for room in a
-    // window, and that request must not be sent.
+    // While `close` fails the requests in flight, queued writes move up and arrive here. Do not send them.
     if (this.#closed) return;
     pending.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
@@ -510,8 +499,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Tries to reach the nodes that are down, without making a request wait for them. `isUrgent` skips the
-   * usual interval. It is set for retries, because the reachable nodes may be cut off from the majority.
+   * Reconnects in the background to the nodes that are down. `isUrgent` skips the usual interval. Retries set
+   * it, because the nodes that the client still reaches may be a minority that cannot serve them.
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
@@ -544,7 +533,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (pending.address !== undefined) return pending.address;
     if (pending.slot >= 0) {
       const shard = this.#shardOf(pending);
-      // A request that any replica can serve also goes to the leader once it has been redirected.
+      // Stale and leaderless requests may go to any replica. After a redirect, they go to the leader too.
       const address =
         isForAnyReplica(pending) && pending.redirects === 0
           ? this.#replicaChoice.choose(this.#topology.replicasOf(shard), this.#stateOf, pending.refusedBy)
@@ -584,8 +573,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       pending.address === undefined &&
       first !== address
     ) {
-      // A node lets only clients on its own machine create the first user. So retry at the node that has
-      // served the topology, which has already accepted this client.
+      // Until the first user exists, a node that requires authentication accepts only local clients. So retry
+      // at the node that has sent the topology, which has already accepted this client.
       this.#connectionTo(first).send(pending);
       return;
     }
@@ -598,8 +587,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       }
     }
     if (error === "TOO_LATE") {
-      // The response has corrected the client's idea of the cluster's time, so the first retry needs no
-      // delay.
+      // The write arrived too late, perhaps because this client misjudged the cluster's time. The response
+      // carried the correct time, so the first retry needs no delay.
       if (pending.lateAttempts++ === 0) this.#dispatch(pending);
       else this.#retryLater(pending);
       return;
@@ -607,8 +596,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (error === "SESSION_EXPIRED" && pending.session !== undefined && !pending.mayHaveHappened) {
       // This write did not happen, so it can start again with a new session.
       if ("stamp" in pending.request) pending.session.expired(pending.request.stamp.session);
-      // If there are more writing clients than a shard keeps sessions, each new session evicts that of
-      // another client. So only the first retry is immediate.
+      // Back off after the first retry. If the shard's session table is full, each new session evicts another
+      // client's, and immediate retries would make the clients evict each other in a loop.
       if (pending.attempts === 1) this.#admit(pending);
       else this.#retryLater(pending, this.#admitAgain);
       return;
@@ -645,8 +634,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }
-    // Followers keep redirecting to a dead leader until they notice its failure, so do not follow that
-    // redirect.
+    // Do not follow a redirect to a leader whose connection was lost. Followers keep naming a dead leader
+    // until they notice its failure.
     const isLost = leader?.isDown === true && leader.wasReady;
     if (pending.slot >= 0 && to !== undefined && to !== from && !isLost) {
       const isFound = this.#lacksLeader(pending) && this.#isUsable(to);
@@ -730,8 +719,6 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   /** Describes what a request was waiting for when it timed out. */
   #lastProblem(pending: PendingRequest): Pick<PendingRequest, "problem" | "problemCode"> {
     const { connection } = pending;
-    // Include the error of an earlier attempt, which is more informative than the timeout of the last
-    // attempt.
     const before = pending.problem === "" ? "" : ` (before that: ${pending.problem})`;
     if (connection?.has(pending)) {
       return { problem: `${connection.address} did not respond in time${before}`, problemCode: "TIMEOUT" };
@@ -756,7 +743,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#doubt(pending);
     }
     this.#finish(pending);
-    // An administrative change that a node has refused keeps that error, which says more than TIMEOUT.
+    // If a node has refused an administrative change, report that error, which says more than TIMEOUT.
     const isTimeout = pending.mayHaveHappened && (pending.isWrite || pending.refusedBy === undefined);
     pending.reject(this.#error(pending, isTimeout ? "TIMEOUT" : pending.problemCode));
   }
@@ -780,8 +767,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #error(pending: PendingRequest, code: ErrorName): FlotillaError {
-    // NOT_AN_INTEGER shows that the write was executed and changed nothing. The shard gives all attempts that
-    // same result, so the outcome is known even after a timeout.
+    // NOT_AN_INTEGER proves that nothing was written, even if an earlier attempt timed out: the session gives
+    // every attempt the same result.
     const outcome: Outcome = pending.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
     const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";
@@ -790,8 +777,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 }
 
 /**
- * A get is answered with either one value or siblings. Converts `response` to the `expected` one of these
- * kinds.
+ * The response to a get holds either one value or all concurrent values (siblings). Converts it to the form
+ * that the caller expects.
  */
 function asExpected(response: ClientResponse, expected: ClientResponse["kind"]): ClientResponse {
   if (expected === "value") return withoutSiblings(response);
@@ -811,7 +798,6 @@ function isUnfounded(response: ClientResponse): boolean {
   return response.kind === "topology" && response.topology.shards.length === 0;
 }
 
-/** An error message: the request, the number of attempts, and the reason. */
 function failureOf({ request, attempts }: PendingRequest, problem: string): string {
   const tries = attempts === 0 ? "" : ` after ${attempts} attempt${attempts === 1 ? "" : "s"}`;
   return `${describeRequest(request)} failed${tries}: ${problem === "" ? "no node was asked yet" : problem}`;

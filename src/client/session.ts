@@ -4,14 +4,15 @@
  * retry has the number of the first attempt, and the shard answers it with the result that it remembers.
  *
  * The shard remembers results until the client confirms them: each write confirms all numbers below its
- * `acknowledgedBelow`. To bound that memory, at most `window` numbers may be unconfirmed. Further writes wait
- * here. If the window is full and its oldest write is blocked by a lock, further writes open a new session
- * instead of waiting. The blocked write keeps its stamp from the old session.
+ * `acknowledgedBelow`. To bound that memory, at most `window` numbers may be unconfirmed, and further writes
+ * wait here.
+ *
+ * A write that waits for a lock could thus hold up writes of other keys. In that case they open a new
+ * session.
  */
 import { assert } from "../lib/assert.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
-/** Sends requests on behalf of a session. */
 export interface SessionOwner {
   /** Asks the shard for a session, and calls `opened` or `failed` of `session` with the result. */
   openSession(session: ShardSession): void;

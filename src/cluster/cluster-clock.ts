@@ -5,7 +5,6 @@ import type { Clock, Log, Timer } from "../env/env.ts";
 export interface ClusterClockDependencies {
   readonly clock: Clock;
   readonly log: Pick<Log, "info" | "warn">;
-  /** The other nodes. */
   readonly others: { readonly size: number; has(node: NodeId): boolean };
   /** Pings all connected nodes now. Each response is passed to `ClusterClock.answered`. */
   readonly ask: () => void;
@@ -22,37 +21,36 @@ const ROUND_TRIP_MS_MAX = 2 * TRUSTED_MS;
 const UNSETTLED_MS_MAX = 1_000;
 
 /**
- * The time that a majority of the nodes agrees on: the median of their wall clocks. One wrong clock among
- * three does not change it. Between measurements the agreed time advances with this machine's monotonic
- * clock, so a jump of the local wall clock does not change it either.
+ * The cluster's time: the median of the nodes' wall clocks, which one wrong clock among three cannot change.
+ * A node whose own clock is close to the median uses its own clock, which is more precise.
  *
  * Each response to a ping carries the wall clock of its sender, with an error of at most half the round trip
- * (Cristian's algorithm). While this node's own clock is close to the median, the node uses its own clock,
- * which is more precise.
+ * (Cristian's algorithm). Between pings, the cluster's time advances with this machine's monotonic clock.
  *
- * If the wall clock jumps relative to the monotonic clock, either it was set or the machine was suspended.
- * Only another node can tell these cases apart. That node's clock may be the wrong one, so `isSettled` is
- * false until two clocks agree.
+ * If the local wall clock jumps, either it was set or the machine was suspended. Only another node can tell
+ * which, so `isSettled` is false until two clocks agree, or for at most a second.
  *
- * With an even number of clocks, the previously agreed time breaks the tie. If there is none, the earliest
- * clock does, because log time can catch up but not go back. A single node can only report jumps.
+ * With an even number of clocks, the previous median breaks the tie. Without a previous median, the earliest
+ * clock does, because log time can catch up but not go back.
  */
 export class ClusterClock implements Clock {
   readonly #deps: ClusterClockDependencies;
-  /** By node: its wall clock minus the monotonic clock of this machine. Measured since the last jump. */
+  /**
+   * Each other node's wall clock minus the local monotonic clock. Cleared when the local wall clock jumps.
+   */
   readonly #offsetsMs = new Map<NodeId, number>();
   /** This node's wall clock minus its monotonic clock, at the last `check`. */
   #ownOffsetMs: number;
   /** The agreed time minus this machine's monotonic clock, or `undefined` if no other clock is known. */
   #agreedOffsetMs: number | undefined;
-  /** The monotonic time of the start or of the last jump. Pings that were sent earlier are ignored. */
+  /** When the node started or its wall clock last jumped, in monotonic time. Earlier pings are ignored. */
   #doubtedMs: number;
   /** The value of `#agreedOffsetMs` before the last jump. */
   #formerOffsetMs: number | undefined;
   /** Whether two clocks have agreed on the time since the start or the last jump. */
   #isConfirmed = false;
   #jumps = 0;
-  /** Whether the last message in the node's log output says that its clock is wrong. */
+  /** Whether the node has logged that its clock is wrong, and has not yet logged that it is right again. */
   #isReported = false;
 
   constructor(deps: ClusterClockDependencies) {
@@ -111,8 +109,8 @@ export class ClusterClock implements Clock {
   }
 
   /**
-   * Whether no majority of the known clocks agrees with this node's `wallMs`. Other nodes may then have a
-   * very different time.
+   * Whether at most half of the known clocks agree with `wallMs()`. Other nodes may then use a very different
+   * time.
    */
   get isDisputed(): boolean {
     const agreedMs = this.#agreedOffsetMs;

@@ -1,7 +1,6 @@
 /**
- * Decides what clients may do. A client's request is checked twice: on the node that receives it, and on the
- * node that executes it. So the rules of the executing node also apply to a forwarded request. Redis commands
- * are checked as commands first (`admission.ts`).
+ * Decides what clients may do. Permissions are checked on the node that receives a request, and again on the
+ * node that executes it. For Redis commands, `admission.ts` first checks the command itself.
  */
 import { callerOf } from "../../../protocol/client/caller.ts";
 import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
@@ -32,7 +31,6 @@ import { RiskyUsers } from "./risky-users.ts";
 export interface AccessControlDependencies {
   readonly clock: Clock;
   readonly log: Pick<Log, "warn">;
-  /** The commands of the Redis clients. */
   readonly commands: readonly NamedCommand[];
   /** Whether the node refuses all requests of a client that has not authenticated. */
   readonly requiresAuth: boolean;
@@ -57,8 +55,8 @@ export const JOINING_USER = "joining node";
 /** What every user may do with its own connection. */
 const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
 /**
- * Followed by the hash of its token, this prefix is the user name of a joining node. That user may only join,
- * and ask which version the cluster runs.
+ * A joining node's user name is this prefix plus the hash of its token. That user may only join, and ask
+ * which version the cluster runs.
  */
 const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
@@ -66,10 +64,7 @@ const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
-/**
- * Requests that need no caller, because they touch no keys. The server sends them for itself, or for a Redis
- * command whose permissions it has already checked.
- */
+/** Requests that are allowed without a user, because they touch no keys. */
 const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
   "topology",
   "status",
@@ -98,9 +93,7 @@ export class AccessControl implements Access {
   #requiresAuth: boolean;
   #denials: LoggedDenial[] = [];
   #lastDenial = 0;
-  /**
-   * The start of the current minute of logging, and the number of denials that were due to be logged in it.
-   */
+  /** Counts the denials since `sinceMs`, so that at most `REPORTS_MAX` per minute are logged. */
   #reports = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
 
   constructor(deps: AccessControlDependencies) {
@@ -120,7 +113,7 @@ export class AccessControl implements Access {
     this.isOpen = false;
   }
 
-  /** The cluster has users, or may have, but this node does not know them yet. */
+  /** Whether the cluster may have users that this node has not learned yet. */
   get #awaitsUsers(): boolean {
     return !this.areUsersKnown && (this.#requiresAuth || this.#deps.expectsUsers === true);
   }
@@ -189,7 +182,7 @@ export class AccessControl implements Access {
 
   async authenticate(remote: string, name: string, borrowed: Uint8Array): Promise<Login> {
     if (this.isOpen) {
-      // An open cluster admits any node, so it ignores a token.
+      // Without access control any node may join, so a join token is not checked.
       const isKnown = name === DEFAULT_USER_NAME || name === JOINING_USER;
       return isKnown ? { kind: "done", user: DEFAULT_USER_NAME } : { kind: "wrong" };
     }
@@ -200,7 +193,7 @@ export class AccessControl implements Access {
       isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
     );
     if (isRight === undefined) return { kind: "busy" };
-    // The user name carries the token's hash, so that the join request can consume the token (see `tokenOf`).
+    // A joining node's user name includes its token's hash, so that the join request can use the token up.
     if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
     return { kind: "wrong" };
   }
@@ -234,8 +227,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Wraps `handler` for the client protocols. Unless the cluster is open, the wrapper refuses every request
-   * that has no caller and is not `HARMLESS`, because `authorize` would trust it as the request of a node.
+   * Wraps `handler` so that it refuses requests without a user, unless access control is off or the request
+   * is `HARMLESS`. Otherwise `authorize` would take such a request for a node's, and allow it.
    */
   forClients(handler: RequestHandler): RequestHandler {
     return {
@@ -322,8 +315,8 @@ export class AccessControl implements Access {
     if (mayLogIn && !user.needsPassword && !this.#requiresAuth) return true;
     const isRight = await this.passwords.check(mayLogIn ? user.passwords : [], password);
     if (isRight !== true) return isRight;
-    // The user may have changed during the check. Compare the passwords and not the objects, because a node
-    // that has just started receives the same users again as new objects.
+    // The user may have been disabled or given new passwords during the `await`, so check again. Compare by
+    // value, because an unchanged user can arrive as a new object.
     const now = userNamed(this.#users, name);
     return now?.isOn === true && now.passwords.join() === user?.passwords.join();
   }
