@@ -21,10 +21,7 @@ import type { ReplicaHost } from "../replica/replica-host.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
-/**
- * Quorum reads and writes, the usual choice in Dynamo and Cassandra for clients that must read their own
- * writes.
- */
+/** With quorums for both reads and writes, a client reads its own writes. */
 const DEFAULT_QUORUM_SETTINGS: QuorumSettings = { read: "quorum", write: "quorum", conflicts: "lww" };
 
 /**
@@ -41,8 +38,8 @@ const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
   /**
-   * Called after each change of the metadata, if a leaderless keyspace exists before or after the change.
-   * `next` is the id that the next new keyspace will get, so this node knows only lower ids.
+   * Called when the list of keyspaces changes, unless none is or was leaderless. `next` is the lowest id that
+   * is not assigned yet.
    */
   readonly onLeaderlessChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }
@@ -51,9 +48,7 @@ export class Keyspaces {
   readonly #deps: KeyspacesDependencies;
   #metadata: KeyspaceMetadata = NO_KEYSPACES;
   #ids: ReadonlySet<KeyspaceId> = new Set();
-  /** The settings of the leaderless keyspaces. */
   #leaderless: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
-  /** The slot of each colocated keyspace, which keeps all its keys in one slot. */
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
 
@@ -74,15 +69,11 @@ export class Keyspaces {
     return this.#ids.has(id);
   }
 
-  /** The name of a live keyspace. */
   nameOf(id: KeyspaceId): string {
     return this.#metadata.live.find((keyspace) => keyspace.id === id)?.name ?? "";
   }
 
-  /**
-   * Takes over the metadata of the system group. An older version is ignored: it arrives while a node replays
-   * its log.
-   */
+  /** Adopts a new list of keyspaces. Ignores older versions, which a replay of the log produces. */
   learn(metadata: KeyspaceMetadata): void {
     if (metadata.version <= this.#metadata.version) return;
     this.#metadata = metadata;
@@ -104,7 +95,7 @@ export class Keyspaces {
     }
   }
 
-  /** The settings of a leaderless keyspace; `undefined` for one of the mode `raft`. */
+  /** Returns `undefined` unless the keyspace is leaderless. */
   quorumSettings(id: KeyspaceId): QuorumSettings | undefined {
     return this.#leaderless.get(id);
   }
@@ -125,8 +116,8 @@ export class Keyspaces {
   }
 
   /**
-   * In each group that this node leads, proposes the drops of keyspaces that the group has not applied yet.
-   * To be called about once a second.
+   * Tells the groups that this node leads about dropped keyspaces, through their logs. To be called about
+   * once a second.
    */
   propagateDrops(): void {
     const { host } = this.#deps;
@@ -138,7 +129,6 @@ export class Keyspaces {
   }
 }
 
-/** How the system group executes the requests about keyspaces. */
 export function keyspaceHandlers(keyspaces: Keyspaces): {
   readonly createKeyspace: SystemRequestHandler<CreateKeyspace>;
   readonly changeKeyspace: SystemRequestHandler<ChangeKeyspace>;
@@ -172,7 +162,7 @@ function create(
     );
     return created === undefined ? undefined : { kind: "integer", value: BigInt(created.id) };
   };
-  // A client that lost the first response sends the request again, with the same token.
+  // If a keyspace with this request's token exists, the request is a retry: answer as the first time.
   const known = answer();
   if (known !== undefined) return known;
   const fault = (): ErrorResponse | undefined => {

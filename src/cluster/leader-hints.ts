@@ -9,10 +9,10 @@ export interface Hint {
 export interface LeaderSources {
   readonly self: NodeId;
   readonly host: Pick<ReplicaHost, "replicaOf">;
-  /** The voters of a shard according to the metadata; empty for an unknown shard. */
+  /** The voters of the shard's group, or all members of the cluster if the voters are unknown. */
   readonly holdersOf: (shard: ShardId) => readonly NodeId[];
   readonly isConnected: (node: NodeId) => boolean;
-  /** The leader of the latest term that gossip knows. */
+  /** The shard's most recent leader according to gossip. */
   readonly heardOf: (shard: ShardId) => Hint | undefined;
 }
 
@@ -24,16 +24,16 @@ export interface LeaderSources {
 export class LeaderHints {
   readonly #sources: LeaderSources;
   readonly #hints = new Map<ShardId, Hint>();
-  /** By shard: the number of wrong guesses. */
+  /** The number of wrong guesses of each shard's leader. It selects the next voter to try. */
   readonly #misses = new Map<ShardId, number>();
-  /** By shard: a hint of gossip that turned out to be wrong. */
+  /** For each shard, a leader that gossip still names although it has refused a request. */
   readonly #wrong = new Map<ShardId, Hint>();
 
   constructor(sources: LeaderSources) {
     this.#sources = sources;
   }
 
-  /** The known leader and its term (0: unknown term), without guesses. */
+  /** Returns the leader that this node knows or was told of, never a guess. A `term` of 0 means unknown. */
   claimOf(shard: ShardId): Hint | undefined {
     const { host, self } = this.#sources;
     const replica = host.replicaOf(shard);
@@ -59,17 +59,13 @@ export class LeaderHints {
   leaderOf(shard: ShardId): NodeId | undefined {
     const { host, self } = this.#sources;
     const replica = host.replicaOf(shard);
-    // The fast path: each forwarded request comes here.
     if (replica?.leader !== undefined) return replica.leader;
     const claim = this.claimOf(shard);
     if (claim !== undefined) return claim.leader;
     return replica?.members.voters.includes(self) === true ? undefined : this.relayFor(shard);
   }
 
-  /**
-   * Returns a connected voter that may know the shard's leader when this node does not. After a voter has
-   * refused a request, the next voter is chosen.
-   */
+  /** Returns a connected voter to ask when the leader is unknown. A wrong guess moves on to the next. */
   relayFor(shard: ShardId): NodeId | undefined {
     const { self, holdersOf, isConnected } = this.#sources;
     const others = holdersOf(shard).filter((node) => node !== self && isConnected(node));
@@ -84,8 +80,8 @@ export class LeaderHints {
   }
 
   /**
-   * Records that `leader` leads the shard's group in `term`. A term of 0 means that the term is unknown, but
-   * that this hint replaces the stored one.
+   * Records that `leader` leads the shard's group. A hint from an older term is ignored. Pass 0 if the term
+   * is unknown: such a hint is always accepted.
    */
   hear(shard: ShardId, term: number, leader: NodeId): void {
     const known = this.#hints.get(shard);

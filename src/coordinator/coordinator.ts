@@ -67,7 +67,7 @@ export class Coordinator {
     this.#deps = { ...deps, send };
   }
 
-  /** Returns `undefined` if this node is not the coordinator, or if no request has ever needed one. */
+  /** Returns `undefined` if this node is not the coordinator, or if no request has spanned groups yet. */
   status(): CoordinatorStatus | undefined {
     const generation = this.#generation;
     if (generation === undefined) return undefined;
@@ -96,8 +96,8 @@ export class Coordinator {
   }
 
   /**
-   * To be called with each tick of the node. A new leader starts a generation even without requests, because
-   * its predecessor may have left locks.
+   * To be called with each tick. A new leader starts a generation without waiting for a request, in order to
+   * release any locks that the previous coordinator has left.
    */
   tick(): void {
     const replica = this.#leader();
@@ -109,18 +109,15 @@ export class Coordinator {
     this.#stepsAtMinutes = [this.#stepsAtMinutes[1], this.stats.steps];
   }
 
-  /**
-   * To be called after the last tick and request. Otherwise the coordinator would repeat its requests
-   * forever.
-   */
+  /** Stops all retries. Call it last, because a later tick or request would restart the coordinator. */
   stop(): void {
     this.#generation?.end();
     this.#unlocked?.stop();
   }
 
   /**
-   * Queues a request. Locks must be logged, which a full disk prevents. So a read runs without locks if this
-   * node's disk is full, or if the read was blocked while a participant's disk was full.
+   * Queues a request. A group with a full disk cannot log locks. So a read falls back to running without
+   * locks if this node's disk is full, or if it fails with BLOCKED while a participant's disk is full.
    */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
@@ -137,8 +134,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether the request is a read that can run without locks. A blocking command cannot, because the groups
-   * learn of its waiting client only from the request that finishes a batch.
+   * Whether the request is a read that can run without locks. A blocking read such as XREAD BLOCK cannot,
+   * because its waiting client is registered with the groups by the request that releases the locks.
    */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
     return (
@@ -155,10 +152,9 @@ export class Coordinator {
   }
 
   /**
-   * Returns this node's replica of shard 0, if it leads. Also ends a generation that began in an earlier
-   * term, or in an earlier epoch, that is, before a group was recovered from a lost majority. A recovered
-   * group may hold locks of a batch that it had already finished, and only the fence of a new generation
-   * releases those (see `Generation`).
+   * Returns this node's replica of shard 0 if it is the leader. Also ends the current generation if the term
+   * or the epoch has changed. A new epoch means that a group was recovered, possibly with stale locks, and
+   * starting a new generation releases them.
    */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);

@@ -17,8 +17,8 @@ import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 import { UnlockedView } from "./unlocked-view.ts";
 
 /**
- * A need is a key, page, scan or whole shard that the batch wants from a group. One request takes needs until
- * it reaches one of these limits, so that it stalls the group only briefly.
+ * The maximum number of items (keys, pages, scans, shard locks) and of key bytes in one request to a group. A
+ * larger request would block the group for too long.
  */
 const NEEDS_MAX = 4096;
 const KEY_BYTES_MAX = 1024 * 1024;
@@ -27,7 +27,7 @@ const KEY_BYTES_MAX = 1024 * 1024;
 export class Fetcher {
   /** The shards that were sent a request, and so may hold locks. */
   readonly shards = new Set<ShardId>();
-  /** The members of `shards` that have not responded in time. */
+  /** The shards that have timed out. */
   readonly silent = new Set<ShardId>();
   /** The latest log time that a participant has reported. The commit must not be dated earlier. */
   timeMs = 0;
@@ -50,8 +50,8 @@ export class Fetcher {
   }
 
   /**
-   * Fetches the needs into the batch's `FetchedKeys`. Skips the shards that have timed out (`silent`), and
-   * stops reading at the batch's size limit.
+   * Fetches `needs`, such as keys and pages, into `#keys`. Skips shards that have timed out, and fetches no
+   * more data once the batch has reached its size limit.
    */
   async fetch(needs: readonly Need[]): Promise<void> {
     const { env, host } = this.#deps;
@@ -68,10 +68,7 @@ export class Fetcher {
     );
   }
 
-  /**
-   * `progressMs` is the time at which fetching these needs began or last returned a result. `isRetry` says
-   * whether an attempt has failed since that time.
-   */
+  /** The timeout counts from `progressMs`: when data last arrived, or else when fetching began. */
   async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
     const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
     const allowed = needs.filter(
@@ -93,15 +90,15 @@ export class Fetcher {
     const body = { shard: sent[0]!.shard, needs: sent };
     const request: ParticipantRequest =
       id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
-    // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the
-    // coordinator's own work.
+    // Give each attempt the full timeout, not what remains since `progressMs`. The coordinator itself may
+    // have been busy for that time, which must not make the group look unavailable.
     const response = await exchange(this.#deps, request, this.#silentMs);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
     if (clock.nowMs() - progressMs >= this.#silentMs) return this.#giveUp(rest);
-    // A group declines while it holds the locks of the previous batch. It has usually finished that batch by
-    // the time of its response, so the first retry needs no pause.
+    // A group refuses locks while the previous batch still holds its own. Those are usually released by the
+    // time the refusal arrives, so the first retry is immediate.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
   }
@@ -135,7 +132,7 @@ export class Fetcher {
   }
 }
 
-/** The needs from `start` on that fit into one request. */
+/** Returns as many needs from `start` on as fit into one request. */
 function requestAt(needs: readonly Need[], start: number): readonly Need[] {
   let end = start;
   for (let bytes = 0; end < Math.min(needs.length, start + NEEDS_MAX) && bytes < KEY_BYTES_MAX; end++) {
@@ -146,14 +143,13 @@ function requestAt(needs: readonly Need[], start: number): readonly Need[] {
 }
 
 /**
- * Removes repeated needs. The needs for one key merge into one, which has all their WATCH tokens and asks for
- * the value if any of them does. The other needs keep their order, because a scan must follow the lock of its
- * shard.
+ * Removes duplicates from a list of things to fetch. Duplicates of a key merge into one item with all their
+ * WATCH tokens. The other items keep their order, because a shard must be locked before it is scanned.
  */
 function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
   const keys = new KeyMap<KeyNeed>();
   const others = new Map<string, Need>();
-  /** The token arrays that this function has allocated. Only these may be modified in place. */
+  /** The arrays of WATCH tokens that were copied here. The caller's arrays must not be modified. */
   const copies = new Set<readonly string[]>();
   for (const need of needs) {
     work.charge();

@@ -8,7 +8,7 @@ import type { CommitRecord } from "../replica/locks/commit-records.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
-/** What the participants of a batch must learn. */
+/** The commit or abort of a batch. `waits` lists the clients, such as those of BLPOP, that now wait. */
 export interface Outcome extends CommitRecord {
   readonly waits: readonly KeyWait[];
 }
@@ -17,18 +17,12 @@ export interface Outcome extends CommitRecord {
 interface Finish {
   readonly record: Outcome;
   readonly mutations: readonly Mutation[];
-  /**
-   * A cache of the encoded mutations, by list of shards, because a request to an unavailable group is
-   * repeated many times.
-   */
+  /** The encoded mutations for each group, cached for retries. The key lists the group's shards: "4,5,6". */
   readonly parts: Map<string, Uint8Array>;
   /** The shards that have not acknowledged the outcome. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
-  /**
-   * The shards that did not respond to the batch's lock requests. Their acknowledgement is overdue from the
-   * start.
-   */
+  /** The shards that already timed out when asked for locks. The next batch does not wait for them. */
   readonly silent: ReadonlySet<ShardId>;
   readonly sinceMs: number;
 }
@@ -38,8 +32,8 @@ const NO_BYTES = new Uint8Array(0);
 const scratch = new ByteWriter();
 
 /**
- * The outcome of an aborted batch: it releases the locks and writes nothing. An abort needs no commit record,
- * because a new coordinator aborts every batch that has none (presumed abort).
+ * Returns the outcome that tells participants to release a batch's locks without writing. An abort is not
+ * logged, because a new coordinator aborts every batch that has no commit record (presumed abort).
  */
 export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
   return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0, waits: [] };
@@ -53,12 +47,10 @@ export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
 export class Finisher {
   readonly #deps: CoordinatorDependencies;
   readonly #onProgress: () => void;
-  /** The oldest first. */
   #finishes: Finish[] = [];
   #finished: BatchId[] = [];
   #isStopped = false;
 
-  /** `onProgress` is called after each acknowledgement. */
   constructor(deps: CoordinatorDependencies, onProgress: () => void) {
     this.#deps = deps;
     this.#onProgress = onProgress;
@@ -69,16 +61,13 @@ export class Finisher {
     return this.#finishes.reduce((sum, { record }) => sum + record.mutations.length, 0);
   }
 
-  /** Whether the last outcome still lacks an acknowledgement that is not overdue yet. */
+  /** Whether the newest outcome awaits an acknowledgement. Shards that have timed out are not counted. */
   get isBusy(): boolean {
     const last = this.#finishes.at(-1);
     return last !== undefined && [...last.due].some((shard) => !this.#isOverdue(last, shard));
   }
 
-  /**
-   * The shards that have not acknowledged an outcome, each with the time at which its oldest unacknowledged
-   * outcome was added.
-   */
+  /** For each shard that owes an acknowledgement, the time since which the coordinator has waited for it. */
   get awaited(): ReadonlyMap<ShardId, number> {
     const awaited = new Map<ShardId, number>();
     for (const { due, sinceMs } of this.#finishes.toReversed())
@@ -87,9 +76,8 @@ export class Finisher {
   }
 
   /**
-   * If the shard's group is overdue with acknowledging an outcome, returns the time at which that outcome was
-   * added, and otherwise `undefined`. A batch asks no overdue group for locks, since the group is probably
-   * unavailable.
+   * If the shard's group has failed to acknowledge an outcome in time, returns when the waiting began. Such a
+   * group is probably unavailable, so batches do not ask it for locks.
    */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {
@@ -117,10 +105,7 @@ export class Finisher {
     this.#send();
   }
 
-  /**
-   * The committed batches that all participants have finished since the last call. Their records can be
-   * deleted.
-   */
+  /** Returns and forgets the committed batches that all participants have applied. */
   takeFinished(): readonly BatchId[] {
     const finished = this.#finished;
     this.#finished = [];
@@ -173,8 +158,8 @@ export class Finisher {
       mutations: parts.get(name)!,
       waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });
-    // The response lists the shards that the group has finished. After a split, the other shards stay due,
-    // and are sent to their new group.
+    // If the group has split, it acknowledges only the shards that it still serves. The rest stay in `due`,
+    // and `#send` sends the outcome to their new group.
     const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));
     if (acknowledged.length === 0) await pause(this.#deps, RETRY_MS);
     for (const shard of acknowledged) due.delete(shard);

@@ -19,16 +19,16 @@ import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /**
- * No batch starts while the unfinished commit records exceed this size, because all of them must fit into the
- * head of a snapshot (64 MiB). An unavailable group holds up at most two records. Two records of the maximum
- * size stay within this limit, so batches on the other groups can continue.
+ * No batch starts while the unfinished commit records exceed this size, because they must fit into the 64 MiB
+ * header of a snapshot. One unavailable group cannot stop the others in this way: it holds up at most two
+ * records, which stay below this size.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
- * Normally the next batch requests its locks while the previous one is still being finished. After a batch
- * that took longer than this, the next batch waits instead. Blocking commands that have waited this long are
- * sent again (`withoutPop`), and need a moment in which their keys are unlocked.
+ * A batch normally locks its keys right behind the previous batch, so a popular key may never be free. After
+ * a batch that took longer than this, the next one waits until the locks are released. That gives waiting
+ * commands such as BLPOP a chance to run.
  */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
@@ -39,13 +39,12 @@ const READ_FAILED = errorResponse(
 const scratch = new ByteWriter();
 
 /**
- * One term of office of the coordinator. It begins with a `start` in the log of the coordinator's group,
- * which assigns it a number above all earlier ones. It ends when the node loses its leadership, a write to
- * that log fails, or the epoch changes. Participants refuse the batches of a generation once they have heard
- * from a later one, much as Raft refuses old terms.
+ * One term of office of the coordinator. It begins by logging the command `start`, which gives it a number
+ * above all earlier ones. Participants refuse a generation once they have heard from a later one, as Raft
+ * refuses old terms.
  *
- * A successor learns the unfinished commits from the log. Even on the same node, it inherits nothing from
- * memory but `KeptWaits`.
+ * It ends when the node loses its leadership, a write to its log fails, or a restore or recovery raises the
+ * epoch. The next generation reads the unfinished commits from the log.
  */
 export class Generation {
   readonly replica: Replica;
@@ -103,8 +102,8 @@ export class Generation {
   tick(): void {
     this.#queue.expire();
     if (this.#wake === undefined) return;
-    // An idle coordinator deletes its finished commit records in an entry of their own. A busy coordinator
-    // deletes them in the entry of its next commit.
+    // While requests are queued, finished commit records are deleted as part of the next commit. With an
+    // empty queue no commit is coming, so log the deletion separately.
     const forget = this.#queue.length === 0 ? this.#forget() : [];
     if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
     this.#wake?.();
@@ -123,19 +122,19 @@ export class Generation {
    */
   async #serve(): Promise<void> {
     await this.#log([{ kind: "start" }]);
-    // The replica may have applied a later leader's `start` together with this one. The stored generation
-    // number would then be that leader's, and must not be used here.
+    // If another node became leader during the `await`, `commits.generation` may already be that node's
+    // number, which this generation must not use.
     if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
     if (this.#isOver) return;
     const { generation } = this.#machine.commits;
     const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
-    // The fence is an abort that is sent to all shards. It releases the locks of batches that were never
-    // committed, and makes all shards refuse earlier coordinators.
+    // Send an abort to all shards, as a fence. It releases the locks of batches that were never committed,
+    // and makes the shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
-    // If requests are waiting when a batch commits, the next batch starts at once. Its lock requests then
-    // follow the previous batch's `finishBatch` requests, and share log entries with them. Otherwise new
-    // requests wait until `finishBatch` is acknowledged, and so form a larger batch.
+    // `mayOverlap` lets the next batch start before the participants have acknowledged the previous one. They
+    // can then log the old commit and the new locks in one entry. If no request is waiting at that moment,
+    // later ones wait for the acknowledgements, and so form a larger batch.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -183,8 +182,9 @@ export class Generation {
       mutations: encodeMutations(scratch, runs.mutations),
       isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
-    // `KeptWaits` is shared between generations, and `add` discards old waits. An ended generation must not
-    // call it, because it could discard the waits of a commit that its successor has in flight.
+    // Remember the batch's blocked clients. `add` also forgets those of uncommitted batches. An ended
+    // generation must skip it, or it could erase the clients of a batch that the next generation is
+    // committing.
     if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
@@ -199,8 +199,8 @@ export class Generation {
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
-    // The record is missing only if a snapshot has replaced the state since the commit. Another node leads
-    // then, and finishes the batch.
+    // `record` is missing only if this replica has meanwhile installed a snapshot from a new leader. That
+    // leader then finishes the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {
@@ -211,10 +211,9 @@ export class Generation {
   }
 
   /**
-   * Writes commands to the log of the coordinator's group. Resolves to `undefined` once they are applied, or
-   * to an error. After an error it may be unknown whether they were committed, so this generation ends. The
-   * next generation's `start` comes later in the log, so that generation finds the outcome in the commit
-   * records.
+   * Writes commands to the log of the coordinator's group, and waits until they are applied. After an error,
+   * the commands may or may not be committed. So this generation ends, and the next one finds out from the
+   * log.
    */
   async #log(
     commands: readonly BatchCommand[],

@@ -28,7 +28,7 @@ import type { PendingRequest } from "./request-queue.ts";
 /** A request whose keyspace is at its size limit is retried after this time. */
 const ROOM_RETRY_MS = 10;
 
-/** One execution of a request, after those of the requests before it in the batch. */
+/** One execution of a request. It sees the writes of the requests before it in the batch. */
 export interface Run {
   readonly pending: PendingRequest;
   readonly response: WriteResponse;
@@ -37,54 +37,52 @@ export interface Run {
   /** The index of the run's first mutation in `Runs.mutations`. */
   readonly start: number;
   /**
-   * The index of the first run that must be discarded if this run is. It is an earlier run if that one called
-   * a Lua function on unfetched data, because changes to the variables of function libraries can be undone
-   * only for all such runs together.
+   * If this run is discarded, all runs from this index on are repeated. Normally it is the run's own index.
+   * It is lower if an earlier run called a Lua function before its keys were fetched: changes to Lua
+   * variables can be undone only back to that call.
    */
   readonly repeatsFrom: number;
-  /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
+  /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
   readonly share: number;
   readonly steps: Readonly<Steps>;
-  /** The latest result of TIME in this run or an earlier one. */
+  /** The latest time that the command TIME has returned in this batch, up to and including this run. */
   readonly latestWallMs: number;
 }
 
 interface Steps {
   count: number;
-  /** Whether a step that cannot be divided has written to several shards. See the log command `commit`. */
+  /**
+   * Whether a step has written to several shards. Commands such as MSET, which can be sent to each group
+   * separately, do not count.
+   */
   isStrict: boolean;
-  /** The index in `Runs.mutations` after the last mutation of these steps. */
+  /** The index in `Runs.mutations` at which the next step's mutations will begin. */
   end: number;
 }
 
-/** A batch is full at this size of its commit record, or at this total size of the values that it edits. */
+/** A batch takes no more requests once it logs this many bytes, or edits values of this total size. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
-/** An upper bound on the encoded size of a mutation, in addition to `loggedBytesOf`. */
+/** An upper bound on the bytes that encoding adds to a mutation's key and value. */
 const MUTATION_BYTES = 80;
-/**
- * Upper bounds on the encoded size of a blocked client's wait without its key, queue and names, and on the
- * size of one character of a name.
- */
+/** The estimated encoded size of a blocked client: a fixed part, and the bytes per character of a name. */
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;
 /**
- * The maximum size of one run's mutations, waits and response. Together with the earlier runs of the batch,
- * they must fit into one frame.
+ * The maximum size of one request's writes and response. The whole batch must fit into one network frame, so
+ * this leaves room for the requests before it.
  */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
 
 const scratch = new ByteWriter();
 
 /**
- * The runs of a batch. They execute on the same `WriteTransaction` class as the requests of a single group,
- * with the fetched keys in place of the engine, so commands cannot tell the difference. A run is tentative:
- * if it has missed data, the batch discards it and runs the request again (`batch.ts`).
+ * Executes the requests of a batch, in order, on the keys fetched so far. If a request needs a key that is
+ * not fetched yet, `batch.ts` discards its run, fetches the key, and runs it again.
  *
- * Writes get temporary revisions above `BATCH_REVISIONS`. These are never stored as the revisions of keys:
- * each participant gives its part a revision of its own. No client can know a temporary revision, so a key
- * that the batch has written never matches the revision that a later request expects, which is correct
- * because the key has changed.
+ * The real revision of a write is assigned later, by the participant. Until then, the write has a temporary
+ * revision above `BATCH_REVISIONS`, which is never stored. A request that compares it with a revision from a
+ * client finds a mismatch, as it should, because the key has changed.
  */
 export class Runs {
   readonly list: Run[] = [];
@@ -96,7 +94,7 @@ export class Runs {
   readonly #layout: KeyLayout;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
-  /** The first run since the last `undoVariables` that has called a Lua function on unfetched data. */
+  /** The first run that may have changed Lua variables based on unfetched keys, and how to undo that. */
   #firstInDoubt:
     | { readonly undo: () => boolean; readonly index: number; readonly misses: Misses }
     | undefined;
@@ -131,8 +129,8 @@ export class Runs {
   }
 
   /**
-   * The revision to which the commit must raise the coordinator's group. The ids of new collections derive
-   * from revisions, so a later batch could otherwise reuse an id.
+   * The revision that the coordinator's group must reach with this commit. New collections take their ids
+   * from revisions, so if the revision stayed lower, a later batch could assign the same id again.
    */
   get revision(): number {
     return this.#revision - BATCH_REVISIONS;
@@ -149,7 +147,7 @@ export class Runs {
     this.#keys.setTime(nowMs);
   }
 
-  /** Discards the run at this index, all later ones, and the earlier ones that depend on it. */
+  /** Discards the runs from `index` on. Earlier runs go too if their Lua calls must be undone with them. */
   truncate(index: number): void {
     const length = this.list[index]?.repeatsFrom;
     if (length === undefined) return;
@@ -159,11 +157,11 @@ export class Runs {
   }
 
   /**
-   * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to
-   * `guessesMax` times, and assumes that they do not exist. Returns `false`, and adds nothing, if the
-   * response would have to hold the revision of an earlier run's write. Only a participant can assign that
-   * revision, so the request must wait for a later batch. The same holds for a request that needs an eviction
-   * first.
+   * Runs a request on top of the earlier runs, and appends the run to `list`. Up to `guessesMax` reads of
+   * unfetched keys are answered as if the key did not exist.
+   *
+   * Returns `false` if the request must wait for a later batch: either keys must be evicted to make room for
+   * it, or it asks for the revision of a key that this batch has written, which is not assigned yet.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
@@ -243,10 +241,8 @@ export class Runs {
   }
 
   /**
-   * Undoes the changes that runs on unfetched data have made to the variables of function libraries. If there
-   * were any, those runs must be repeated. To be called before requests outside the batch can run. Until this
-   * call, later runs of the batch see the changed variables, and so reveal the keys that they will really
-   * use.
+   * Undoes what runs on unfetched keys have written to the variables of Lua libraries, and marks those runs
+   * for repetition. Call it before requests outside the batch can run, since they would see the variables.
    */
   undoVariables(): void {
     if (this.#firstInDoubt?.undo()) {
@@ -257,8 +253,8 @@ export class Runs {
   }
 
   /**
-   * Makes the batch's single provisional run final. If its changes to library variables were undone, the
-   * request runs again. Returns `undefined` if the repeated run needs keys that were not fetched.
+   * Finalizes a read that ran without locks, and returns its run. If the read had changed Lua variables,
+   * those changes were undone, so it runs again. Returns `undefined` if it then needs unfetched keys.
    */
   confirm(): Run | undefined {
     const [provisional] = this.list;
@@ -299,8 +295,8 @@ export class Runs {
   }
 
   /**
-   * Returns the estimated size of the current run in the log and in the `finishBatch` requests. Throws
-   * `TransactionAborted` if the run is too large.
+   * Estimates how many bytes the current request adds to the commit. Throws `TransactionAborted` if they
+   * exceed `RUN_BYTES_MAX`.
    */
   #measure(response: WriteResponse | undefined, { waits }: Trial): number {
     const mutations = this.#transaction.mutations();
@@ -322,8 +318,8 @@ function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): 
 }
 
 /**
- * Replaces the transaction's own revision in its result with 0. Returns `undefined` if the result holds the
- * temporary revision of an earlier run.
+ * Removes temporary revisions from the result of a `transaction` request. The request's own, `own`, becomes
+ * 0. Returns `undefined` if the result has the revision of another request in the batch.
  */
 function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
   const { succeeded, results: found } = decodeTransactionResult(encoded);

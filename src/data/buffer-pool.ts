@@ -34,10 +34,7 @@ export class BufferPool implements BufferSource {
     this.#used = 0;
   }
 
-  /**
-   * Hands the taken buffers over to their users for good, so that they stay valid after `reset`. Until the
-   * next `reset`, `take` allocates new buffers, which are not reused either.
-   */
+  /** Lets the users keep the buffers that they have taken: the pool never reuses them, even after `reset`. */
   release(): void {
     this.#buffers = this.#buffers.slice(this.#used);
     this.#used = BUFFERS_MAX;

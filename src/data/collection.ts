@@ -40,14 +40,13 @@ const WHOLE_BYTES_MAX = 160;
 const ROOT_EDITS_MAX = 4;
 
 /**
- * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach
- * the transaction only with `save`. A command that changes a key must open only one `Collection` for that
- * key, because all instances for a key share their pages.
+ * A hash, list, set, sorted set or stream that a command has opened. Changes reach the transaction only with
+ * `save`. A command must not open a key twice if it changes the key, because both objects would share pages.
  */
 export class Collection {
   readonly type: CollectionType;
   readonly tree: Tree;
-  /** See `CollectionHeader.state`. Replace the array to change it. */
+  /** Up to 255 bytes whose meaning depends on the type. To change them, assign a new array. */
   state: Uint8Array;
   readonly #transaction: Transaction;
   readonly #key: Uint8Array;
@@ -94,9 +93,8 @@ export class Collection {
   }
 
   /**
-   * Writes the changes to the transaction, and reports `event`. As in Redis, an empty collection other than a
-   * stream is deleted, with the further event `del`. If the empty collection is new, `event` is not reported.
-   * Call this method at most once after the collection has become empty.
+   * Writes the changes to the transaction, with the keyspace notification `event`. As in Redis, an empty
+   * collection is deleted unless it is a stream. Do not call `save` again after it has deleted the key.
    */
   save(event: string): void {
     // Mark the collection as edited until the save is complete. If the transaction refuses a part of the
@@ -125,7 +123,7 @@ export class Collection {
     const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
     if (!isNew) transaction.notify(this.#key, event);
-    // Pass `keepsPages` for a stored collection, because its pages were already deleted as it became empty.
+    // A stored collection lost its pages along with its last items, so `delete` need not look for them.
     transaction.delete(this.#key, "del", !isNew);
   }
 
@@ -141,8 +139,8 @@ export class Collection {
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
     const before = fieldExpiryIn(decoded.header);
-    // If the earliest deadline of a field has changed, the key's row in the expiry index must move. A splice
-    // cannot do that.
+    // The expiry index lists the key under its earliest deadline. If that has changed, write the whole
+    // metadata, because a splice does not update the index.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
     if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);

@@ -17,11 +17,11 @@ import type { Cursor } from "./tree/cursor.ts";
  */
 export const COMPACT_FIELDS_MAX = 512;
 /**
- * The maximum size of a compact map. Converting the map with `sortByHash` rewrites all its items, and those
- * writes must fit well within the size limit of the command that triggers the conversion.
+ * A map with more bytes is converted to the form that is sorted by hash. The conversion rewrites every item
+ * within one command, so this value must stay well below the size limit of a command's writes.
  */
 const COMPACT_BYTES_MAX = 256 * 1024;
-/** After this many linear searches, a compact map hashes all its fields, which costs about as much. */
+/** After this many linear searches, a map builds an array of its fields' hashes to search faster. */
 const LINEAR_SEARCHES_MAX = 4;
 
 /**
@@ -73,7 +73,6 @@ export class FieldMap {
     return rank < 0;
   }
 
-  /** Adds a new field to a compact map. */
   insertAt(rank: number, field: Uint8Array, value: Uint8Array): void {
     const { tree } = this.collection;
     tree.insertAt(rank, field, value);
@@ -108,10 +107,7 @@ export class FieldMap {
     return this.collection.tree.keyAt(rank, this.isCompact ? 0 : HASH_BYTES);
   }
 
-  /**
-   * Selects the fields for one HSCAN or SSCAN command. A compact map of short strings is returned whole, in
-   * its stored order.
-   */
+  /** Selects the fields for one HSCAN or SSCAN. A small map of short strings is returned whole. */
   scan(cursor: number, count: number): ScanRange {
     const { size } = this;
     if (!this.isCompact) return scanHashed(this.collection.tree, size, cursor, count);

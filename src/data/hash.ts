@@ -27,11 +27,11 @@ export const FIELDS_EXPIRED = "hexpired";
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
 /**
- * Programs expect one HSCAN to return a small hash whole. A hash with deadlines is never compact, so `scan`
- * counts it as small up to this size.
+ * A hash with field deadlines is returned whole by one HSCAN up to this size, because programs expect that of
+ * small hashes in Redis.
  */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
-/** Removing a field costs one unit of the `RemovalBudget`, plus one for each this many bytes of its name. */
+/** Long names make removal slower, so a field counts as one more field for each KiB of its name. */
 const NAME_BYTES_PER_REMOVAL = 1024;
 const RANK_BYTES = 8;
 
@@ -40,23 +40,21 @@ export interface RemovalBudget {
   fields: number;
 }
 
-/** Returns the budget for one log entry. It is small because removing a field changes up to three pages. */
+/** Limits the expired fields that one log entry removes, because each removal changes up to three pages. */
 export function removalBudget(): RemovalBudget {
   return { fields: 128 };
 }
 
-/** See `Collection.open`. */
+/** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it is not a hash. */
 export function openHash(transaction: Transaction, key: Uint8Array): Hash | undefined {
   const collection = Collection.open(transaction, key, "hash");
   return collection && new Hash(collection, transaction.expiredMs);
 }
 
-/** See `Collection.create`. */
 export function createHash(transaction: Transaction, key: Uint8Array, deadline = 0): Hash {
   return new Hash(Collection.create(transaction, key, "hash", deadline), transaction.expiredMs);
 }
 
-/** Throws `DataError` if the name is too long for a field with a deadline. */
 export function validateExpiringField({ length }: Uint8Array): void {
   if (length <= KEY_BYTES_MAX) return;
   throw new DataError(
@@ -170,7 +168,7 @@ export class Hash {
     return keys.length < count;
   }
 
-  /** See `Collection.save`. */
+  /** Writes the changes to the transaction. Deletes the key if no unexpired field is left. */
   save(event: string): void {
     const { collection } = this;
     if (this.#hasRemovedExpired) collection.notify(FIELDS_EXPIRED);
@@ -184,10 +182,7 @@ export class Hash {
     collection.save(event);
   }
 
-  /**
-   * Returns a cursor over the stored fields with ranks in [from, to). It includes expired fields, which
-   * `liveFilter` detects. Use `fieldOf` to read the field at the cursor.
-   */
+  /** Returns a cursor over the fields at the indexes [from, to), including expired fields. */
   range(from = 0, to = this.#stored): Cursor {
     return this.#map.range(from, to);
   }
@@ -220,9 +215,9 @@ export class Hash {
   }
 
   /**
-   * Returns a function that maps n to the rank of the n-th live field among all stored fields. For example,
-   * if only rank 1 has expired, 0 maps to 0 and 1 maps to 2. Yields once for each expired field, so that the
-   * command can pause.
+   * Returns a function that converts an index among the unexpired fields to an index among all stored fields.
+   * If only field 1 has expired, it maps 0 to 0 and 1 to 2. The generator yields so that the command can
+   * pause.
    */
   *liveRanks(): Generator<void, (index: number) => number> {
     const { tree, work } = this.collection;
@@ -309,8 +304,9 @@ export class Hash {
   }
 
   /**
-   * Returns a function that gives the deadline of a field, or 0 for none. Call that function once for each
-   * item of `range(from)`, in order: it advances through the `BY_FIELD` section, which has the same order.
+   * Returns a function that gives the deadline of the field at a cursor, or 0 for none. Call that function
+   * once for each item of `range(from)`, in order, because it walks the stored deadlines in step with the
+   * fields.
    */
   #deadlinesFrom(from: number): (item: Cursor) => number {
     if (this.#expiring === 0 || from === this.#stored) return () => 0;

@@ -1,7 +1,7 @@
 /**
- * Tree keys that sort by the hash of a field or member. In this order, a hash can serve as the cursor of
- * HSCAN, SSCAN and ZSCAN: it survives any change of the collection, and is valid on every node. The first
- * byte of a hashed key is below 0x80, so the same tree can hold other keys after the hashed ones.
+ * Tree keys that sort by the hash of a field or member. HSCAN, SSCAN and ZSCAN use a hash value as their
+ * cursor, which stays valid on every node, however the collection changes. The first byte of a hashed key is
+ * below 0x80, so the same tree can hold other keys after the hashed ones.
  */
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { xxh32Of } from "../lib/hash.ts";
@@ -26,16 +26,15 @@ export function hashedKey(member: Uint8Array): Uint8Array {
   return key;
 }
 
-/** The ranks that one scan command returns, and the next cursor. A cursor of 0 ends the scan. */
+/** The items for one scan command, as index ranges [from, to), and the next cursor (0 at the end). */
 export interface ScanRange {
-  /** Each range includes `from` and excludes `to`. */
   readonly ranges: readonly { readonly from: number; readonly to: number }[];
   readonly cursor: number;
 }
 
 /**
- * Selects the next `count` items from `cursor` on, among the first `size` items of the tree. Further items
- * with the same hash as the last one are included, because a cursor cannot point between them.
+ * Selects `count` items for one HSCAN, SSCAN or ZSCAN, starting at the hash `cursor`. Items with equal hashes
+ * are never separated, so there may be more. Only the first `size` items of the tree are scanned.
  */
 export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanRange {
   const from = rankOfHash(tree, cursor);
@@ -46,8 +45,8 @@ export function scanHashed(tree: Tree, size: number, cursor: number, count: numb
 }
 
 /**
- * Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes` holds the hash of
- * the item at each rank.
+ * Selects the items for one HSCAN or SSCAN of a collection that is not sorted by hash: those with the `count`
+ * lowest hashes from `cursor` on. `hashes[i]` is the hash of item i.
  */
 export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanRange {
   const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);

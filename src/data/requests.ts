@@ -30,7 +30,7 @@ import type { Transaction } from "./transaction.ts";
 export type DataWrite = Exclude<WriteRequest, Call | OpenSession | RestoreData>;
 export type DataRead = Get | GetWithRevision | Exists | Ttl | Scan;
 
-/** The caller owns the response. Throws as the methods of `Transaction` do. */
+/** Executes a write request. The caller owns the response. */
 export function executeWrite(transaction: Transaction, request: DataWrite): WriteResponse {
   switch (request.kind) {
     case "put":
@@ -57,7 +57,7 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
   }
 }
 
-/** Whether a write could add data. Writes of lock keys do not count. */
+/** Whether the write needs free space in its keyspace. The keys of the client library's locks do not. */
 export function mayAddData(request: DataWrite): boolean {
   if (request.kind === "batch") return true;
   if (request.kind === "transaction")
@@ -68,8 +68,8 @@ export function mayAddData(request: DataWrite): boolean {
 }
 
 /**
- * The response is borrowed until the transaction is used again. `ageMs` says how stale the transaction's data
- * may be.
+ * The response is borrowed until the transaction is used again. `ageMs`, the staleness of the replica's data,
+ * is passed on to the client.
  */
 export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
   switch (request.kind) {

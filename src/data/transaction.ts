@@ -31,13 +31,11 @@ export interface Transaction extends PageStore {
   readonly keyspace: KeyspaceId | undefined;
   /** The log time, in milliseconds since the Unix epoch. Deadlines are in log time. */
   readonly nowMs: number;
-  /**
-   * The wall-clock time at `nowMs`. Clients use wall-clock time, and `deadlines.ts` converts it to log time.
-   */
+  /** The wall-clock time of the same moment as `nowMs`. Clients give and get deadlines in wall-clock time. */
   readonly wallMs: number;
   /**
-   * Hash fields with a deadline up to this log time have expired. In a read, it may be earlier than `nowMs`,
-   * because a field expires only once the time of an applied entry has reached its deadline.
+   * A hash field has expired if its deadline is at most this log time. In a read it may be before `nowMs`,
+   * because fields expire by the time of the last applied entry, not by the clock.
    */
   readonly expiredMs: number;
 
@@ -75,7 +73,7 @@ export interface Transaction extends PageStore {
   delete(key: Uint8Array, event: string, keepsPages?: boolean): void;
   /** Deletes all keys of a shard. */
   clear(shard: ShardId): void;
-  /** Reports a further event for a key that the transaction has written. */
+  /** Reports one more keyspace notification for a key that the transaction has written. */
   notify(key: Uint8Array, event: string): void;
 
   /**
@@ -85,15 +83,15 @@ export interface Transaction extends PageStore {
   expectRoom(): void;
 
   /**
-   * Returns the import mark of a shard (`src/replica/state/import-mark.ts`), borrowed like the result of
-   * `get`. Available only in a read-write transaction.
+   * Returns the position that `flotilla import --follow` has stored in a shard. The result is borrowed until
+   * the next call of any method. Available only in a read-write transaction.
    */
   importMark(shard: ShardId): Uint8Array | undefined;
-  /** A `value` of `undefined` deletes the mark. So does `clear` in the default keyspace. */
+  /** Stores an import's position. `undefined` deletes it, and so does `clear` in the default keyspace. */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
   /**
-   * Lets an import suspend expiry. While `isOn` is set, `nowMs` is earlier than any deadline that a client
-   * can set, so no key counts as expired. `wallMs` does not change.
+   * While `isOn` is set, no key counts as expired, because `nowMs` is set back to before all deadlines.
+   * Imports use this. `wallMs` does not change.
    */
   ignoreDeadlines(isOn: boolean): void;
 
@@ -107,9 +105,9 @@ export interface Transaction extends PageStore {
    */
   keep(key: Uint8Array, decoded: DecodedCollection): void;
   /**
-   * Like `putCollection`, for a collection that the command has opened, so the transaction need not read the
-   * old value. `indexedDeadline` is the deadline under which the expiry index has listed the key so far (see
-   * `firstDeadlineOf`).
+   * Overwrites the metadata of a collection that the command has opened, without reading the old value.
+   * `indexedDeadline` is the earliest old deadline of the key and its fields, which is needed to remove the
+   * key's old entry from the expiry index.
    */
   replaceMetadata(
     key: Uint8Array,
@@ -119,17 +117,17 @@ export interface Transaction extends PageStore {
     event: string,
   ): void;
   /**
-   * Like `splice`, for a collection that the command has opened. `editedBytes` is the size of the metadata if
-   * the transaction edits it for the first time, and 0 otherwise. It counts toward the limit on the total
-   * size of edited values.
+   * Applies `splices` to the metadata of a collection that the command has opened. `editedBytes` counts
+   * toward the limit on the total size of edited values. Pass the metadata's size for the transaction's first
+   * edit of the key, and 0 for later edits.
    */
   editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
-  /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
+  /** Returns a token for WATCH, to pass to `isUnchanged` later. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
   /**
-   * Returns a substitute for the revision of a missing key. The result is at least the revision of the key's
-   * deletion, or of its expired value. Available only in a read-only transaction.
+   * Returns a number that stands in for the revision of a missing key. It is at least the revision at which
+   * the key was deleted, so a reader can notice a deletion. Available only in a read-only transaction.
    */
   versionOfMissing(key: Uint8Array): number;
   /**
@@ -152,8 +150,8 @@ export interface Transaction extends PageStore {
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
   /**
-   * Checks the size limit, and must be called after each step of a pipeline. The reply counts toward the
-   * limit, because the log stores it with the writes. A negative `replyBytes` exempts bytes from the limit.
+   * Adds a reply's size to the size of the step, because the log stores replies too, and throws if the step
+   * is too large. Must be called after each step. A negative size offsets bytes that would count twice.
    */
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far fill a log record. If so, the pipeline must end. */
@@ -187,8 +185,9 @@ export interface PageStore {
   /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**
-   * Reads a page, which is borrowed until the next call of any method. The caller guarantees that the page
-   * was not written after `revision`. If that revision is already applied, the read can skip the overlay.
+   * Reads a page, which is borrowed until the next call of any method. `revision` must be at least that of
+   * the page's last write. If that revision is applied, the read need not search the leader's unapplied
+   * writes.
    */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
@@ -204,35 +203,40 @@ export interface PageStore {
 /**
  * The shards that the current step of a transaction may use: normally all shards of the group.
  *
- * If the cluster has only one group, a step that uses several shards pins the group against automatic splits,
- * because the step would be slower after a split. Below feature level 4 there is no coordinator, so a split
- * would make the step fail. At those levels, a step may use only one shard if the cluster has several groups.
+ * A step that spans shards would need the coordinator after a split, and so become slower. In a cluster with
+ * one group, such a step therefore turns off automatic splits (it pins the group). Below feature level 4
+ * there is no coordinator, and a cluster with several groups refuses the step.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
   readonly home: ShardId;
   shardOf(key: Uint8Array): ShardId;
-  /** Whether the group serves the shard. */
   holds(shard: ShardId): boolean;
-  /** Whether the group serves all shards of the keyspace. */
   readonly holdsAll: boolean;
-  /** Whether `copyPages` may copy from one shard to another. */
+  /** False at the coordinator, whose shards may be in different groups. `copyPages` needs a single group. */
   readonly isOneGroup: boolean;
   /**
-   * Sets the shard that the next step is expected to use. Pass `undefined` if the sender can divide the step
-   * among groups. The step may then use all shards of the group without pinning it.
+   * Declares the shard of the next step. If the step uses another shard too, it counts as spanning shards.
+   * Pass `undefined` for a command such as MSET, which can be sent to each group separately and so never
+   * counts.
    */
   confine(shard: ShardId | undefined): void;
-  /** Returns `shard`. Throws `DataError` (CROSS_SHARD) if the step cannot use it. */
+  /**
+   * Call it before a step accesses `shard`, which it returns. Throws `DataError` (CROSS_SHARD) if the shard
+   * is out of scope, for example because another group serves it.
+   */
   use(shard: ShardId): ShardId;
-  /** Returns all shards of the keyspace in ascending order. Throws as `use` does. */
+  /**
+   * Declares that the step uses all shards of the keyspace, and returns them in ascending order. Throws
+   * `DataError` (CROSS_SHARD) if another group serves any of them.
+   */
   useAll(): readonly ShardId[];
   /** Throws `DataError` (BLOCKED) if a transaction across groups has locked the key. */
   expectUnlocked(shard: ShardId, key: Uint8Array): void;
 
   /** Whether a step of this transaction can meet a lock or a key of another group. */
   readonly mayMeetObstacle: boolean;
-  /** Whether the request may run again after its data was fetched from the disk. */
+  /** Whether a lookup may throw instead of waiting for the disk. The request then runs again later. */
   readonly mayMiss: boolean;
   /** Whether any lookup on this node has recently missed the operating system's page cache. */
   readonly isCold: boolean;
@@ -242,8 +246,8 @@ export interface ShardScope {
    */
   readonly misses: number;
   /**
-   * Sets whether later lookups throw instead of waiting when their data is not in memory. By default they
-   * wait. If `mayMiss` is false, they always wait.
+   * Pass `true` to make lookups throw, instead of waiting, if their data is not in memory. Has no effect
+   * unless `mayMiss` is set.
    */
   allowMisses(allows: boolean): void;
   /**
@@ -257,8 +261,8 @@ export interface ShardScope {
 
 export interface ReadSnapshot {
   /**
-   * Makes `get` and `getPage` read the snapshot until the transaction ends. Returns `false` if the
-   * transaction does not read the replica, keyspace and bank that the snapshot was taken from.
+   * Makes the transaction's `get` and `getPage` read from this snapshot. Returns `false` if the transaction
+   * reads another replica or keyspace, or if the shard's data was replaced as a whole (it changed banks).
    */
   resume(transaction: Transaction): boolean;
   release(): void;
@@ -269,8 +273,8 @@ export interface KeyEntry {
   /** The deadline in log time, or 0 for none. */
   readonly expiresAt: number;
   /**
-   * The revision of the key's last write. It is 0 while the shard is below feature level 3. From that level
-   * on, values that were written earlier have revision 1.
+   * The revision of the key's last write. Revisions need feature level 3: below that level this is 0, and
+   * after the upgrade, keys that were written before it report 1.
    */
   readonly revision: number;
   /** Whether the value is the metadata of a collection instead of a string. */

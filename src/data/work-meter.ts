@@ -20,7 +20,7 @@ export interface Work {
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
-  /** Accounts for a new item in a sorted tree. Each new item raises the command's CPU limit slightly. */
+  /** Counts a new item in a sorted tree. Each raises the CPU limit a little, so a huge ZADD can finish. */
   addedItem(): void;
 }
 
@@ -38,7 +38,7 @@ export interface WorkLimits {
   readonly commandCpuMs: number;
   /** The CPU time that a script may use, including the commands that it calls. */
   readonly scriptCpuMs: number;
-  /** The CPU time that a whole MULTI block may use, regardless of what `WorkMeter.allow` has exempted. */
+  /** The total CPU time that a MULTI block may use, however many commands it has. */
   readonly transactionCpuMs: number;
   /** The memory that a command may hold. */
   readonly heldBytesMax: number;
@@ -53,8 +53,8 @@ export const HELD_ITEM_BYTES = 64;
 const BYTES_PER_CHECK = 256 * 1024;
 const OPERATION_BYTES = 1024;
 /**
- * Each new item raises a command's CPU limit by `ITEM_CPU_MS`, in total by at most the fraction
- * `ITEMS_SHARE_MAX` of the limit. This lets a bulk load of about a second complete.
+ * Each item that a command inserts raises its CPU limit by `ITEM_CPU_MS`, so that a huge ZADD can finish. The
+ * limit grows by at most two thirds (`ITEMS_SHARE_MAX`).
  */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
@@ -73,14 +73,11 @@ export class CpuLimitExceeded extends TransactionAborted {
 /** The state of one call of `WorkMeter.measure`. */
 class Measurement {
   subject: "command" | "script" = "command";
-  /** The CPU time that `allow` has exempted from the limit. */
+  /** CPU time that does not count toward the limit. Each command of a MULTI block adds a little. */
   allowanceMs = 0;
   isTransaction = false;
   items = 0;
-  /**
-   * The elapsed time and the CPU time at the first `check`. Most commands end earlier, and never read a
-   * clock.
-   */
+  /** The clock readings at the first `check`. Most commands end before it, and so never read a clock. */
   startMs: number | undefined;
   startCpuMs = 0;
   elapsedMs = 0;
@@ -90,8 +87,8 @@ class Measurement {
 export class WorkMeter implements Work {
   readonly keepAlive: () => void;
   /**
-   * The sum of `elapsedMs` of all finished measurements. Callers watch it grow to notice long work without
-   * reading a clock.
+   * The total running time of finished commands. A caller can compare two readings to detect slow commands
+   * without reading a clock.
    */
   measuredMs = 0;
   readonly #clock: WorkClock;
@@ -101,7 +98,6 @@ export class WorkMeter implements Work {
   #bytes = 0;
   #keptAliveMs = Number.NEGATIVE_INFINITY;
 
-  /** `keepAlive` sends heartbeats if they are overdue. */
   constructor(clock: WorkClock, limits: WorkLimits, keepAlive: () => void) {
     this.#clock = clock;
     this.#limits = limits;
@@ -109,7 +105,7 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * The time between the first and the latest `check` of the current measurement. A read uses this time to
+   * How long the current command has run, from its first `check` to its latest. A long read uses this time to
    * decide when to pause.
    */
   get elapsedMs(): number {
@@ -159,8 +155,8 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * Exempts up to `cpuMs` from the limit, for one command of a MULTI block. An unused allowance lapses at the
-   * next `check`, so cheap commands cannot save up time for an expensive one.
+   * Gives a MULTI block `cpuMs` more CPU time for one of its commands. Unused time is dropped at the next
+   * `check`, so cheap commands cannot save up time for an expensive one.
    */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;

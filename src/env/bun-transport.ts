@@ -92,14 +92,13 @@ async function listen(
   }
 }
 
-/** Explains why Bun could not open a port. */
 function listenError(host: string, port: number, cause: unknown): ListenError {
   const code = (cause as { code?: string }).code ?? "EINVAL";
   const message = `cannot listen on ${formatAddress({ host, port })}: ${listenFailure(code, cause)}`;
   return new ListenError(code, message, { cause });
 }
 
-/** `target` is `host` or one of its addresses. The certificate must match `host`. */
+/** Connects to `target`: the name `host` or one of its IP addresses. TLS verifies the name `host`. */
 function connect(
   host: string,
   target: string,
@@ -115,7 +114,7 @@ function connect(
     connection.onClose(connectError(remote, error));
   };
   try {
-    // Bun reports a failure both as connectError and as a rejection. The connection ignores the second.
+    // Bun reports a failed connect twice: to `connectError`, and by rejecting. Only the first report counts.
     Bun.connect<BunConnection>({
       hostname: target,
       port,
@@ -149,7 +148,6 @@ const socketEvents = {
 
 type BunSocket = Bun.Socket<SocketOwner>;
 
-/** The object that receives the events of a socket. */
 interface SocketOwner {
   onData(bytes: Uint8Array): void;
   onDrain(): void;
@@ -186,7 +184,7 @@ class BunConnection implements Connection, SocketOwner {
   #socket: BunSocket | undefined;
   /** An outgoing socket until its TLS handshake is done. */
   #dialed: BunSocket | undefined;
-  /** Set until the first byte tells whether the other side wants TLS. */
+  /** The TLS settings of an accepted connection, until its first byte shows whether the client wants TLS. */
   #offeredTls: TlsSource | undefined;
   #phase: "open" | "finishing" | "shutDown" | "closed" = "open";
   #paused = false;
@@ -271,7 +269,7 @@ class BunConnection implements Connection, SocketOwner {
     this.#handler.received(this, bytes);
   }
 
-  /** The TCP connection of an outgoing encrypted connection is open. */
+  /** Called when an outgoing connection has completed the TCP handshake, before the TLS handshake. */
   onDial(socket: BunSocket): void {
     if (this.#phase === "closed") socket.terminate();
     else this.#dialed = socket;
@@ -281,7 +279,7 @@ class BunConnection implements Connection, SocketOwner {
   onServerKnown(socket: BunSocket, error: Error | null, { texts }: TlsSource): void {
     const fault = faultOfServer(socket, error, texts.ca !== undefined);
     if (fault !== undefined) {
-      // A node that restarts resets its connections, which says nothing about its TLS settings.
+      // A reset usually means that the server is restarting, so do not report it as a TLS error.
       const isReset = (error as { code?: string }).code === "ECONNRESET";
       this.destroy(isReset ? connectError(this.remote, error) : tlsError(this.remote, fault));
       return;
@@ -378,7 +376,7 @@ class BunConnection implements Connection, SocketOwner {
     this.#phase = "shutDown";
     this.#watchForStall();
     this.#socket.shutdown();
-    // A failed shutdown may have closed the socket during the call.
+    // Keep the `?.`: if `shutdown` fails, the close event may already have cleared `#socket`.
     if (this.#otherEnded) this.#socket?.end();
   }
 

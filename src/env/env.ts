@@ -21,13 +21,11 @@ export interface Env {
 }
 
 export interface ResourceUsage {
-  /** The CPU time of this process. */
   cpuSeconds(): number;
   /** Returns the space of the file system that holds `directory`, or `undefined` if it is unknown. */
   diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | undefined;
 }
 
-/** The memory that this process currently uses. */
 export interface MemoryUse {
   readonly residentBytes: number;
   readonly heapBytes: number;
@@ -98,7 +96,7 @@ export interface FileSystem {
   exists(path: string): boolean;
   /** The names in a directory, sorted; empty if it does not exist. */
   list(directory: string): string[];
-  /** Creates a directory and its parents. */
+  /** Also creates missing parents. */
   makeDirectory(directory: string): void;
   /**
    * Removes an empty directory; fails with ENOENT and ENOTEMPTY. Durable only after `syncDirectory` of its
@@ -158,7 +156,6 @@ export interface FileHandle {
    * support these reads for this file. A lack of support may be detected only by the first read.
    */
   readonly cached?: CachedReads | undefined;
-  /** Length in bytes. */
   size(): number;
   /**
    * Reads up to `length` bytes at `position` into `target` at `targetOffset`. Returns the number of bytes

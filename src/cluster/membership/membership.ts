@@ -36,7 +36,7 @@ export interface KnownNode {
   readonly state: NodeState;
 }
 
-/** The metadata in the identity file. A node needs it before it can read its logs. */
+/** The part of the cluster's metadata that a node saves in a file, because it needs it to read its logs. */
 export interface SavedMetadata
   extends Pick<
     ClusterMetadata,
@@ -50,7 +50,7 @@ export interface SavedMetadata
     | "users"
     | "requirements"
   > {
-  /** By shard: the first voters of its group. */
+  /** For each shard, the voters with which its group was created. */
   readonly initialVoters: readonly (readonly NodeId[])[];
 }
 
@@ -63,15 +63,12 @@ export interface MembershipDependencies {
   /** The initial members of the cluster, including this node. Empty if this node joined later. */
   readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
   readonly bootstrap: Bootstrap;
-  /**
-   * Addresses from the command line. Each is used until the node announces another one, or the metadata
-   * changes its address.
-   */
+  /** The addresses given on the command line. Each is used until that node is known to have moved. */
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
   readonly metadata: SavedMetadata;
-  /** The nodes that a recovery without a majority has shut out. */
+  /** The nodes that were excluded for good when the cluster was recovered from the loss of its majority. */
   readonly lost: readonly NodeId[];
   /**
    * The lease timings from `NodeTimings`. They must be equal on all nodes. Otherwise a leader could still
@@ -82,7 +79,6 @@ export interface MembershipDependencies {
   readonly place: (nodes: readonly PlacedNode[], settings: ClusterSettings) => readonly (readonly NodeId[])[];
   /** Whether `node` is a member of a group that this node belongs to. */
   readonly isInGroup: (node: NodeId) => boolean;
-  /** The version and feature level of this node's software. */
   readonly program: Program;
 }
 
@@ -90,7 +86,6 @@ export interface PlacedNode extends Pick<NodeFact, "address" | "labels"> {
   readonly id: NodeId;
 }
 
-/** The maximum number of alternative addresses of a node. */
 const ALTERNATIVES_MAX = 4;
 
 /** What a node has announced in its hello, the first message of a peer connection. */
@@ -107,29 +102,22 @@ export class Membership {
   readonly #firstSets: readonly ReplicaSet[];
   /** What each admitted node, and this node itself, has announced in its hello. */
   readonly #seen = new Map<NodeId, Seen>();
-  /** By member that refuses this node: the reason. */
+  /** The members that have refused this node's connection, each with its error message. */
   readonly #refusals = new Map<NodeId, string>();
-  /** Addresses that nodes announced, or that changed in the metadata. */
+  /** The new address of each node that has moved. */
   readonly #movedTo = new Map<NodeId, string>();
-  /**
-   * By node: its former addresses and those that other members reported, the latest first. Includes nodes
-   * that are not in the metadata yet.
-   */
+  /** Other addresses to try for each node, newest first: former ones, and those that peers reported. */
   readonly #alternatives = new Map<NodeId, readonly string[]>();
-  /** The cache of `#known`, sorted by id. A change resets it to `undefined`. */
   #knownNodes: readonly KnownNode[] | undefined;
   #saved: SavedMetadata;
-  /**
-   * The metadata that the system group's state machine has applied. It is outdated during a replay of the
-   * log.
-   */
+  /** The metadata as of the last applied entry. During a replay, it may be older than `#metadata`. */
   #appliedMetadata: ClusterMetadata | undefined;
   #metadata: ClusterMetadata;
-  /** Removed nodes that still hold replicas, or `undefined` until this node has applied current metadata. */
+  /** Removed nodes that still hold replicas. It is `undefined` until the replay of the log has caught up. */
   #leaving: ReadonlySet<string> | undefined;
-  /** The nodes that a recovery has excluded permanently, even if the metadata does not say so yet. */
+  /** The nodes that a recovery has excluded for good. The metadata may still list them as members. */
   #lost: ReadonlySet<NodeId>;
-  /** The feature level that this node has proposed, and that may be committed at any moment. */
+  /** A proposed feature level. It may commit at any moment, so nodes that lack it are already refused. */
   #proposedLevel: FeatureLevel | undefined;
 
   constructor(deps: MembershipDependencies) {
@@ -145,31 +133,27 @@ export class Membership {
   }
 
   /**
-   * The newest known metadata. After a restart, the list of nodes comes from the identity file, and may be
-   * newer than the placement of the shards, which comes from the log.
+   * The newest known metadata. While the log is replayed after a restart, `shards` may be older than `nodes`,
+   * which was saved in a file.
    */
   get metadata(): ClusterMetadata {
     return this.#metadata;
   }
 
   /**
-   * The replica set of each shard. A restarted node learns the committed sets only once the system group has
-   * a majority. Until then it uses the initial voters from the identity file, so that it can show its
-   * replicas and serve stale reads. Empty if this node has never received the metadata.
+   * The replica set of each shard. After a restart, the current sets are unknown until the system group has a
+   * majority. Meanwhile this returns the sets with which the cluster began, so that stale reads work.
    */
   get replicaSets(): readonly ReplicaSet[] {
     return this.#metadata.shards.length > 0 ? this.#metadata.shards : this.#firstSets;
   }
 
-  /**
-   * The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters.
-   * Any member can redirect.
-   */
+  /** The shard's voters. If they are unknown, all members, because any member can redirect a request. */
   contactsFor(shard: ShardId): readonly NodeId[] {
     return this.#metadata.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
   }
 
-  /** The metadata to save in the identity file: a new object after each change. */
+  /** The metadata to save on disk. Each change makes a new object, so callers can compare with `===`. */
   get savedMetadata(): SavedMetadata {
     return this.#saved;
   }
@@ -180,8 +164,8 @@ export class Membership {
   }
 
   /**
-   * The nodes to connect to, this one included: the members; removed nodes that still belong to a group,
-   * which may need their votes to remove them; and nodes that only others know yet.
+   * The nodes to keep connections to, including this node. Besides the members, these are removed nodes whose
+   * vote a group may still need, and new nodes that this node has only heard of from its peers.
    */
   get connected(): readonly KnownNode[] {
     const known = this.#known.filter(
@@ -196,7 +180,10 @@ export class Membership {
     return known;
   }
 
-  /** Whether this node may vote and acknowledge entries (see `Bootstrap`). */
+  /**
+   * Whether this node may vote and acknowledge entries. In a new cluster, it may do so only after all other
+   * initial members have recorded the id of its data directory.
+   */
   get mayTakePart(): boolean {
     return this.#metadata.clusterId !== "" || this.#deps.bootstrap.mayTakePart;
   }
@@ -232,8 +219,8 @@ export class Membership {
   }
 
   /**
-   * Handles the address in a node's hello. If it equals the address in the metadata, nothing changes: an
-   * address from the command line, which may be a private route, stays in use.
+   * Handles the address that a node announces when it connects. An address that matches the metadata is not a
+   * move, so it does not override an address from --peers.
    */
   #noteAnnounced(node: NodeId, address: string): void {
     const fact = this.#metadata.nodes[node];
@@ -246,7 +233,6 @@ export class Membership {
     this.#alternatives.set(node, [address, ...others].slice(0, ALTERNATIVES_MAX));
   }
 
-  /** The nodes that a recovery has shut out: their disks are lost, or must count as lost. */
   get lost(): ReadonlySet<NodeId> {
     return this.#lost;
   }
@@ -261,9 +247,8 @@ export class Membership {
   }
 
   /**
-   * Records the addresses of the nodes that another member knows. The leader of the system group may have
-   * joined while this node was down. Without the leader's address, this node would never receive the new
-   * metadata.
+   * Records addresses that a peer has reported. This node may need them to catch up: if the system group's
+   * leader joined while this node was down, the local metadata does not have the leader's address.
    */
   hearOf(clusterId: string, nodes: readonly { readonly id: NodeId; readonly address: string }[]): void {
     if (this.#metadata.clusterId !== "" && clusterId !== this.#metadata.clusterId) return;
@@ -299,9 +284,9 @@ export class Membership {
   }
 
   /**
-   * The desired members of a group; `undefined` if the metadata does not say. In the system group all nodes
-   * that are not voters are learners. A removed node stays a learner until it holds no other replica, so that
-   * it learns of its removal from the log.
+   * The members that a group should have, or `undefined` if the metadata does not say. Every node that is not
+   * a voter of the system group is its learner. Even a removed node stays a learner while it holds other
+   * replicas, so that the log can tell it of its removal.
    */
   desiredMembers(group: GroupId): Members | undefined {
     const { shards, systemVoters } = this.#metadata;
@@ -315,7 +300,7 @@ export class Membership {
       };
     }
     if (systemVoters.length === 0) return undefined;
-    // Removed nodes stay voters until placement has replaced them. Without them there might be no majority.
+    // A removed node stays in `systemVoters` until it is replaced, because the majority may need its vote.
     const voters = systemVoters.filter((id) => !this.#lost.has(id)).sort();
     const known = this.#known;
     const isLearner = ({ id, state }: KnownNode) =>
@@ -334,8 +319,8 @@ export class Membership {
   }
 
   /**
-   * Adopts the metadata that the system group has applied, which is outdated during a replay of the log.
-   * Returns `false` if the cluster has not been bootstrapped in that metadata.
+   * Call it when the system group has applied new metadata. Returns `false`, and does nothing, if the
+   * metadata is from before the cluster was bootstrapped.
    */
   learn(metadata: ClusterMetadata): boolean {
     if (metadata.clusterId === "") return false;
@@ -348,16 +333,16 @@ export class Membership {
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
-      // Keep an address from --peers, and do not remember the former one: a node that was restored from a
-      // backup must not connect to the nodes of the original cluster.
+      // If --peers already gave the new address, forget the old one. After a restore from a backup, the old
+      // address belongs to the original cluster, to which this node must not connect.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
-      // After joining, this node replays old metadata, in which another node may be missing or have an
-      // outdated address. So keep the previous address as an alternative.
+      // Keep the previous address as a fallback. It may be the right one, because a node that has just joined
+      // replays old metadata.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
     const holders = new Set(metadata.shards.flatMap(replicaNodesOf));
-    // Old metadata does not tell which nodes hold shards now.
+    // While the log is replayed, `holders` may be outdated, so `#leaving` stays unknown.
     const isCurrent = metadata.version >= version;
     this.#leaving = isCurrent
       ? new Set([...holders].filter((id) => nodes[id]?.state === "removed"))
@@ -367,15 +352,14 @@ export class Membership {
   }
 
   /**
-   * Whether the users in the metadata are current. On a node that has joined, they are outdated until it has
-   * replayed the system group's log up to its own admission.
+   * Whether this node knows the cluster's user accounts. A node that has just joined does not, until it has
+   * replayed the system group's log up to the entry that added it.
    */
   get knowsUsers(): boolean {
     const { clusterId, nodes, version } = this.#metadata;
     return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
   }
 
-  /** The metadata of the state machine; `undefined` before there is any. */
   get appliedMetadata(): ClusterMetadata | undefined {
     return this.#appliedMetadata;
   }
@@ -383,8 +367,8 @@ export class Membership {
   #keep(metadata: ClusterMetadata): void {
     const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = metadata;
     const known = this.#saved;
-    // While this node replays entries from before its admission, keep the requirements from the response to
-    // its join request, which are newer.
+    // A node that has just joined replays old entries. Until it reaches the entry that added it, keep the
+    // saved `requirements`: they came with the response to its join request, and so are newer.
     const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
     const isSame =
       clusterId === known.clusterId &&
@@ -440,8 +424,8 @@ export class Membership {
   }
 
   /**
-   * The command that raises the cluster's feature level or notes the programs of its nodes, if one is needed.
-   * The leader of the system group calls this when it has applied its whole log, and proposes the command.
+   * Returns the command, if any, that raises the feature level or records the nodes' software versions. Call
+   * it only on the system group's leader, with its whole log applied, and propose the result.
    */
   levelCommand(): SystemCommand | undefined {
     const command = levelCommand(this.#metadata, this.programs);
@@ -449,14 +433,12 @@ export class Membership {
     return command;
   }
 
-  /**
-   * To be called when this node does not lead the system group, and so has no proposal of a feature level.
-   */
+  /** Call it when this node does not lead the system group. */
   forgetProposedLevel(): void {
     this.#proposedLevel = undefined;
   }
 
-  /** Why the cluster can't work with a node that runs `program`, or `undefined`. */
+  /** Returns an error message if the software of `node` is too old for the cluster's feature level. */
   #faultOfProgram(node: NodeId, program = FIRST_RELEASE): string | undefined {
     const { level, since } = this.#proposedLevel ?? this.#metadata.featureLevel;
     if (program.featureLevel >= level) return undefined;
@@ -466,7 +448,6 @@ export class Membership {
     );
   }
 
-  /** The settings of the cluster, or those for a new one. */
   get #settings(): ClusterSettings {
     return this.#metadata.clusterId === "" ? this.#deps.settings : this.#metadata.settings;
   }
@@ -480,8 +461,8 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // Use WRONG_CLUSTER, because a node of the first release then stops and prints the message. After any
-    // other error it would retry forever.
+    // Use WRONG_CLUSTER, because a node that runs Flotilla's first release stops and prints the message on
+    // that error. On any other error it would retry forever.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -508,8 +489,8 @@ export class Membership {
         `the data directory of ${hello.node} belongs to cluster ${hello.clusterId}, that of ${self} to cluster ${clusterId}`,
       );
     }
-    // The incarnation identifies a node's data directory. Until the metadata has recorded it, the one from
-    // the node's first admitted hello counts.
+    // An incarnation is the id of a data directory. A node must always present the same one: the one in the
+    // metadata, or else the one with which it first connected.
     const { bootstrap } = this.#deps;
     const known =
       incarnations[hello.node] ??
@@ -522,7 +503,8 @@ export class Membership {
       };
     }
     const { incarnation, address, labels, program = FIRST_RELEASE } = hello;
-    // The incarnation must be durable before the node takes part in anything.
+    // In a new cluster, save the id of the peer's data directory before admitting it. This node can then
+    // detect, even after a restart, that the peer has returned with an empty disk.
     if (clusterId === "" && !bootstrap.record(hello.node, incarnation, offerIn(hello))) {
       return {
         error: "UNAVAILABLE",
@@ -550,7 +532,9 @@ export class Membership {
       : { error: "UNAVAILABLE", message: `${self} does not know ${node} yet; try again` };
   }
 
-  /** Whether the node was removed. A node of another cluster may have the same name. */
+  /**
+   * Whether the peer was removed from this cluster, as opposed to another cluster's node of the same name.
+   */
   #isRemoved({ node, clusterId }: PeerHello): boolean {
     const { nodes, clusterId: own } = this.#metadata;
     return (
@@ -559,9 +543,8 @@ export class Membership {
   }
 
   /**
-   * Records that the node `by` has refused this node. Returns the reason if the refusal is final. It is final
-   * if this node was removed, if it runs on a copy of a member's data directory, or if the members that have
-   * not refused it are no longer a majority.
+   * Records that the node `by` has refused a connection with this node. Returns the reason if this node must
+   * stop: it was removed, it runs on a copied data directory, or at least half of the members refuse it.
    */
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
@@ -575,8 +558,8 @@ export class Membership {
   }
 
   /**
-   * The commands that complete the metadata with what this node knows from hellos. The leader of the system
-   * group proposes them.
+   * Returns the commands that the system group's leader proposes to bring the metadata up to date: bootstrap
+   * a new cluster, remove lost nodes, or record the address and labels that a node has announced.
    */
   missingMetadata(newClusterId: () => string): readonly SystemCommand[] {
     const { clusterId, nodes, incarnations } = this.#metadata;
@@ -607,7 +590,7 @@ export class Membership {
       id,
       { address, labels, state: "member", successor: "" },
     ]);
-    // A node votes only after it has recorded the incarnations of all initial members, so none is missing.
+    // No initial member is missing here: this node could not become leader before it had recorded them all.
     const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
     const offerOf = (id: NodeId) => (id === self ? offerIn(this.hello()) : bootstrap.offerOf(id));
     const layout = initialLayout(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));
@@ -670,7 +653,7 @@ export class Membership {
     };
   }
 
-  /** The command for a member change, or why it is impossible, as a sentence. */
+  /** Returns the command that drains, undrains, removes or replaces a member, or else an error message. */
   change(request: ChangeMember): SystemCommand | string {
     const { node, successor } = request;
     const command: SystemCommand = { kind: "changeState", node, state: stateAfter(request), successor };
@@ -679,7 +662,6 @@ export class Membership {
     return faultOf(this.#metadata, command) ?? command;
   }
 
-  /** Whether the metadata has the requested change. */
   isDone(request: ChangeMember): boolean {
     const fact = this.#metadata.nodes[request.node];
     return fact?.state === stateAfter(request) && fact.successor === request.successor;
@@ -698,7 +680,7 @@ function firstSet(shards: ShardRange, initialVoters: readonly NodeId[]): Replica
   };
 }
 
-/** The first voters of the system group: an odd number of the initial members, or both of two. */
+/** Chooses the first voters of the system group. The count is odd (3 of 4 members), except that 2 stays 2. */
 export function firstVoters(initialMembers: readonly NodeId[]): readonly NodeId[] {
   const count = Math.min(initialMembers.length, SYSTEM_VOTERS_MAX);
   return initialMembers.slice(0, count % 2 === 0 ? Math.max(count - 1, Math.min(count, 2)) : count);

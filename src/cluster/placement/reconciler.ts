@@ -54,7 +54,6 @@ export class Reconciler {
     this.#deps = deps;
   }
 
-  /** Runs with every tick: follows new metadata, and reports changed members. */
   tick(): void {
     const { env, host, membership, onMetadataChanged, peers, placement, replicas, self } = this.#deps;
     if (membership.appliedMetadata !== this.#followed) {
@@ -64,13 +63,12 @@ export class Reconciler {
       this.#deps.restores.openGroups();
       placement.splits.tick();
       placement.driver.tick();
-      // A cluster that an older version has bootstrapped gets its features at once.
       this.#proposeLevel();
       this.#proposeRequirements();
     }
     if (membership.metadata.clusterId === "") {
-      // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a
-      // majority.
+      // The cluster is not bootstrapped yet. Propose that as soon as this node leads the system group. If the
+      // proposal is lost, `maintain` repeats it.
       if (host.systemReplica.isLeader && !this.#ledSystemGroup) this.#proposeMissingMetadata();
       this.#ledSystemGroup = host.systemReplica.isLeader;
       return;
@@ -83,7 +81,8 @@ export class Reconciler {
   }
 
   /**
-   * Runs about once a second: repeats what may have failed, and follows changes that are not in the metadata.
+   * Runs about once a second. Retries proposals and other work that may have failed, and handles changes that
+   * the metadata does not show, such as a node's new address.
    */
   maintain(): void {
     const { bootstrap, discovery, host, identityFile, keyspaces, membership, placement } = this.#deps;
@@ -106,23 +105,20 @@ export class Reconciler {
     this.#followed = membership.appliedMetadata;
     directory.update(membership);
     peers.membersChanged();
-    // Gossip also watches removed nodes that still hold data: placement must know whether they are alive to
-    // send that data to other nodes.
+    // Gossip also monitors removed nodes that still hold replicas, because their data can be copied elsewhere
+    // only while they are alive.
     gossip.membersChanged(membership.connected.map(({ id }) => id));
     replicas.follow();
   }
 
-  /**
-   * Proposes the members that the leaders of groups have reported. Does nothing unless this node leads the
-   * system group.
-   */
+  /** Proposes to store the groups' reported members in the metadata, if this node leads the system group. */
   recordReports(reports: readonly ConfigurationReport[]): void {
     if (this.#deps.host.systemReplica.isLeader) this.#propose({ kind: "reportMembers", reports });
   }
 
   /**
-   * Proposes a higher feature level if all nodes support it. An older node could not read that command. So
-   * the leader first applies its whole log, because a pending entry may admit an older node.
+   * Proposes a higher feature level if all nodes support it. The leader waits until it has applied its whole
+   * log, because an unapplied entry might add a node whose software is too old.
    */
   #proposeLevel(): void {
     const { host, membership } = this.#deps;

@@ -10,20 +10,19 @@ export interface ReportDependencies {
 }
 
 const REPORT_AGAIN_MS = 1000;
-/** A leader of a newer term repeats the last report after it has led for this long. */
+/** A new leader reports its group's members after this long, even if they have not changed. */
 const LATER_TERM_MS = 10_000;
 
-/** Tells the system group about the groups that this node leads. */
+/** Reports the current members of the groups that this node leads, so that the metadata can record them. */
 export class GroupReports {
   readonly #deps: ReportDependencies;
-  /** By first shard: the log index, term and time of the group's last report. */
+  /** The last report sent for each group, keyed by the group's first shard. */
   readonly #reported = new Map<
     ShardId,
     { readonly index: number; readonly term: number; readonly atMs: number }
   >();
-  /** By first shard: the last term in which this node led the group, and since when. */
+  /** For each group, keyed by its first shard: the latest term in which this node led it, and since when. */
   readonly #led = new Map<ShardId, { readonly term: number; readonly sinceMs: number }>();
-  /** The last time that all replicas were checked for reports. */
   #checkedAllMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ReportDependencies) {
@@ -31,12 +30,11 @@ export class GroupReports {
   }
 
   /**
-   * Returns a report for each group that this node leads and whose members, range or pin differ from the
-   * metadata. A report that was lost is repeated after a while.
+   * Returns a report for each group that this node leads and whose members, shards or pinning differ from the
+   * metadata. The report is repeated until the metadata matches.
    *
-   * Unchanged members are reported once per term, after some time. The reason is that a membership change
-   * that was never committed may have left a replica on a node that believes it is a member. Only a report
-   * from a newer term proves to that node that the change was lost.
+   * A new leader also reports unchanged members, once. Its predecessor may have begun to add a node without
+   * committing the change. Only a report from a newer term tells that node that it is not a member.
    */
   take(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;
@@ -67,14 +65,14 @@ export class GroupReports {
     return reports;
   }
 
-  /** Quiescent groups rarely have anything to report, so they are checked only now and then. */
+  /** True once a second. In between, idle groups are skipped, because they rarely have anything to report. */
   #mustCheckAll(nowMs: number): boolean {
     if (nowMs < this.#checkedAllMs + REPORT_AGAIN_MS) return false;
     this.#checkedAllMs = nowMs;
     return true;
   }
 
-  /** Whether this node has led the group for a while in a term newer than `known`. */
+  /** Whether `term` is newer than `known`, and this node has led in it for `LATER_TERM_MS`. */
   #isLaterTerm(shard: ShardId, known: number, term: number, nowMs: number): boolean {
     if (term <= known) return false;
     const led = this.#led.get(shard);

@@ -54,7 +54,7 @@ export interface ReplicasDependencies {
   readonly initialMembers: readonly NodeId[];
   readonly timings: NodeTimings;
   readonly replication: ReplicationLimits;
-  /** The maximum number of writes, and of reads, of one group that may wait. */
+  /** The maximum length of a group's queue of writes, and of its queue of reads. */
   readonly waitingRequestsMax: number;
   readonly snapshots: SnapshotSizes;
   readonly feedSizes: FeedSizes;
@@ -69,22 +69,18 @@ export interface ReplicasDependencies {
   readonly systemMachine: SystemMachine;
   readonly buffer: ApplyBuffer;
   readonly stats: RequestStats;
-  /** Executes Redis commands. */
   readonly calls: CommandRunner;
   /** Receives the keyspace events of this node's replicas. */
   readonly keyEvents: KeyObserver;
   readonly feed: Pick<ChangeFeed, "applying">;
-  /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   readonly limits: LimitSettings;
-  /** The service for leaderless keyspaces, whose data lives on the voters of the same groups. */
   readonly leaderless: Pick<LeaderlessService, "hasMerged" | "isSynced" | "prepareShard">;
   /**
-   * Whether the metadata is durable on this node. After a restart, replicas cannot be opened without the
-   * metadata.
+   * Whether the cluster's metadata is saved on disk. No replica is created before that, because a restart
+   * could not reopen it.
    */
   readonly isMetadataSaved: () => boolean;
-  /** The version and feature level of this node's software. */
   readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly fail: (error: Error) => void;
@@ -95,9 +91,8 @@ const SLAB_BYTES = 256 * 1024;
 /** Unused bandwidth for snapshots accumulates for at most this many ticks. */
 const BURST_TICKS = 2;
 
-/** Assembles replicas, and owns the parts that all replicas of a node share. */
 export class ReplicaFactory {
-  /** Snapshots that clients scan. */
+  /** The engine snapshots that clients are scanning page by page. */
   readonly readings: ScanSnapshots;
   readonly expiring: ExpiringKeys;
   readonly #deps: ReplicasDependencies;
@@ -164,8 +159,8 @@ export class ReplicaFactory {
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
         budget: host.budget,
-        // The system group is never throttled: it writes little, and the cluster needs it to move load away
-        // from a slow node.
+        // The system group has no `machine`, and so is never throttled. It writes little, and the cluster
+        // needs it to move load away from a slow node.
         pacer: machine && host.pacer,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,
@@ -246,8 +241,8 @@ export class ReplicaFactory {
 }
 
 /**
- * Whether `ask` is true for all shards of the group. It calls `ask` for every shard, even after a `false`,
- * because each call starts the synchronization of that shard's leaderless data.
+ * Whether `ask` is true for all shards of the group. It does not stop at the first `false`, because `ask`
+ * also starts the copying of a shard's leaderless data.
  */
 function holdsForAll(machine: KeyValueMachine | undefined, ask: (shard: ShardId) => boolean): boolean {
   return machine === undefined || !shardsIn(machine.data.shards).map(ask).includes(false);

@@ -4,7 +4,7 @@ import type { DiskReads } from "../../storage/table/disk-reads.ts";
 
 const WINDOW_MS = 60_000;
 const SAMPLE_MS = 1000;
-/** The disk counts as busy from this many reads in flight. Fewer are normal for data larger than memory. */
+/** The disk counts as busy while at least this many reads are in flight. */
 const BUSY_READS_MIN = 8;
 
 type ReadCounts = Pick<DiskReads, "inFlight" | "queued" | "fetches" | "blockingReads" | "unsupportedReads">;
@@ -19,10 +19,7 @@ interface Sample {
   readonly heldMs: number;
 }
 
-/**
- * Turns the counters of disk reads and of throttled writes into figures for the last minute, so that a single
- * status shows a lasting load.
- */
+/** Computes the disk load of the last minute from the counters of reads and of throttled writes. */
 export class DiskLoadMonitor {
   readonly reads: ReadCounts;
   readonly #pacer: Pick<WritePacer, "heldMs">;
@@ -51,8 +48,8 @@ export class DiskLoadMonitor {
     const first = this.#samples[0]!;
     const last = this.#sample(nowMs);
     const gain = (total: keyof Sample): number => last[total] - first[total];
-    // The time before the start counts as idle, or a short burst on a new node would look like a lasting
-    // load.
+    // Average over the full window even if the node started more recently. Otherwise a short burst would look
+    // like a lasting load.
     const spanMs = Math.max(WINDOW_MS, gain("atMs"));
     return {
       readsInFlight: this.reads.inFlight,

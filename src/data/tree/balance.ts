@@ -82,7 +82,7 @@ function middleOf(page: Page): number {
   return index;
 }
 
-/** The shortest prefix of a leaf's key that is greater than the preceding key. */
+/** Returns the shortest key that separates the items `index - 1` and `index`: "ap" for "ant" and "apple". */
 function boundBefore(cache: PageCache, leaf: Page, index: number): Uint8Array {
   const previous = readField(cache, leaf, leaf.keyAt(index - 1));
   const key = readField(cache, leaf, leaf.keyAt(index));

@@ -57,7 +57,7 @@ export function overflowBytesOf(page: Page, at: number): number {
   return readUint(page.bytes, page.endOfField(at) - LENGTH_BYTES, LENGTH_BYTES);
 }
 
-/** A destination for bytes, such as a reply. The sink only borrows the bytes that it is given. */
+/** A destination for bytes, such as a reply. It must copy the bytes if it needs them after the call. */
 export interface ByteSink {
   bulk(bytes: Uint8Array, start?: number, end?: number): void;
 }

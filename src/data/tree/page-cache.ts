@@ -15,10 +15,7 @@ export const CLEAN_PAGES_MAX = 1024;
  */
 export class PageCache {
   readonly usage: PageUsage;
-  /**
-   * A read-only command clears its cached pages when it has this many. `KeptPages` limits the pages of
-   * writes.
-   */
+  /** A read-only command empties this cache when it holds this many pages. Writes ignore this limit. */
   cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
   readonly #shard: ShardId;
@@ -111,7 +108,6 @@ export class PageCache {
     if (this.#unsavedBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
   }
 
-  /** Writes the changes to the transaction. */
   save(): void {
     if (this.#dirty === undefined) return;
     const store = this.#store;

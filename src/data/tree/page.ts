@@ -33,7 +33,7 @@ export class Page {
   readonly number: number;
   /** The edits since the page was loaded or saved, or `undefined` if the page must be written whole. */
   edits: Splice[] | undefined;
-  /** The revision at which this object was last saved. */
+  /** The revision of the transaction that last saved this page. */
   revision = 0;
   /** Set while the page is in `KeptPages`. */
   owner: PageOwner | undefined = undefined;
@@ -72,7 +72,7 @@ export class Page {
     return new Page(number, buffer, 1 + items.length, undefined);
   }
 
-  /** Encodes the item by which a parent refers to `child`. `keyField` is the child's encoded lower bound. */
+  /** Encodes a parent's item that points to `child`. `keyField` is a lower bound of the child's keys. */
   static childItem(keyField: Uint8Array, child: Page): Uint8Array {
     const item = new Uint8Array(keyField.length + FIELD_HEADER_BYTES + CHILD_BYTES);
     item.set(keyField);
@@ -81,7 +81,7 @@ export class Page {
     return item;
   }
 
-  /** Clears the edits after they were handed to the transaction with this revision. */
+  /** Call it after the page was written to the transaction that has this revision. */
   saved(revision: number): void {
     this.revision = revision;
     this.edits = [];
@@ -122,7 +122,7 @@ export class Page {
     return this.height === 0 ? this.length : this.weightBefore(this.length);
   }
 
-  /** The offset of an item, which is that of its key field. */
+  /** The byte offset of the item `index`, which begins with its key. */
   keyAt(index: number): number {
     return this.#offsets[index]!;
   }
@@ -139,7 +139,7 @@ export class Page {
     return this.#bytes[at]! >= OVERFLOW_FLAG >> 8;
   }
 
-  /** Copies bytes of the page. A copy is cheaper than creating the first view (`subarray`) of an array. */
+  /** Copies instead of using `subarray`, because the first view of an array costs more than a small copy. */
   copy(start = 0, end = this.size): Uint8Array {
     return this.#bytes.slice(start, end);
   }
@@ -207,7 +207,7 @@ export class Page {
     this.#length = length;
   }
 
-  /** Faster than `readUint`, which matters because a rank is the sum of many weights. */
+  /** Inlined instead of calling `readUint`, because each search by index reads many of these numbers. */
   #readU48(at: number): number {
     const bytes = this.#bytes;
     const high = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;

@@ -40,9 +40,7 @@ export class Path {
     }
   }
 
-  /**
-   * The position of the item with this rank. A rank equal to the number of items gives the end of the tree.
-   */
+  /** The path to the item at index `rank`. An index one past the last item gives the end of the tree. */
   static toRank(cache: PageCache, root: Page, rank: number): Path {
     const path = new Path(cache, root, 0);
     let left = rank;

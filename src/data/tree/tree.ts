@@ -70,7 +70,7 @@ export class Tree {
     return exists;
   }
 
-  /** The key at a rank below `size`, without its first `skip` bytes. */
+  /** The key at index `rank`, without its first `skip` bytes. `rank` must be less than `size`. */
   keyAt(rank: number, skip = 0): Uint8Array {
     return this.#toRank(rank).key(skip);
   }
