@@ -1,6 +1,8 @@
 import { giveBuffer, LARGE_BUFFER_BYTES, takeBuffer } from "../lib/large-buffers.ts";
 
-/** The largest size of a chunk. The smallest is `LARGE_BUFFER_BYTES`, so that many small writes share one. */
+/**
+ * The maximum size of a buffer in the queue. The minimum is `LARGE_BUFFER_BYTES`, so small writes share one.
+ */
 const CHUNK_BYTES_MAX = 512 * 1024;
 
 interface Chunk {
@@ -12,7 +14,7 @@ interface Chunk {
 /** A first-in, first-out queue of bytes that wait for a socket. Small writes share chunks. */
 export class OutgoingQueue {
   #chunks: Chunk[] = [];
-  /** Index of the first chunk in use. Cheaper than shifting the array for each chunk. */
+  /** The index of the first chunk in use. Advancing it is cheaper than calling `shift` for each chunk. */
   #head = 0;
   #byteLength = 0;
 

@@ -6,7 +6,6 @@ import type { Clock, Timer } from "./env.ts";
  */
 const END_OF_TURN_MS_MAX = 1;
 
-/** The machine's clocks and the event loop's timers. */
 export function systemClock(): Clock {
   return new SystemClock();
 }
@@ -48,8 +47,8 @@ class SystemClock implements Clock {
     let done = 0;
     const untilMs = performance.now() + END_OF_TURN_MS_MAX;
     try {
-      // Read the length in each iteration, because callbacks may add to the queue. A long scan keeps adding
-      // its next slice for seconds, which is why the loop has a time limit.
+      // Callbacks may add to the queue. A long scan does so for seconds, which is why the loop has a time
+      // limit.
       while (done < this.#endOfTurn.length) {
         this.#endOfTurn[done++]!();
         if (performance.now() > untilMs) break;

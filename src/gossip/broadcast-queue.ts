@@ -31,7 +31,8 @@ export class BroadcastQueue<K> {
    * sent, and is dropped after `limit` sends. A `skipped` key keeps its place.
    */
   offer(limit: number, take: (key: K) => "taken" | "skipped" | "full"): void {
-    // The taken keys move to their next map only after the loop, or the loop would visit them again.
+    // Count the sends only after the loop. Counting moves a key to a later map, where the loop would meet it
+    // again.
     const taken: K[] = [];
     offering: for (const keys of this.#waiting) {
       for (const key of keys.keys()) {

@@ -7,10 +7,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 
 export const HISTORY_MS = 3_600_000;
 export const HISTORY_STEP_MS = 5000;
-/**
- * If two readings are further apart than this, the process was paused, and no rates are reported for the time
- * between them.
- */
+/** If two readings are further apart than this, the process was paused, and that period gets no rates. */
 export const HISTORY_GAP_MS = 3 * HISTORY_STEP_MS;
 
 /** Counters since the start of the node, and the p99 latencies of the last minute. */
@@ -78,7 +75,7 @@ export class RequestHistory {
   }
 }
 
-/** Adds up the `readings` of the nodes that have answered. */
+/** Computes the cluster's request rates over the last hour from the counter readings of each node. */
 export function clusterHistory(nodes: readonly (readonly AgedReading[])[]): ClusterHistory["steps"] {
   const steps: ClusterHistory["steps"][number][] = [];
   for (let ageMs = HISTORY_MS - HISTORY_STEP_MS; ageMs >= 0; ageMs -= HISTORY_STEP_MS) {
@@ -90,7 +87,7 @@ export function clusterHistory(nodes: readonly (readonly AgedReading[])[]): Clus
   return steps[0]?.isPartial && steps[1]?.isPartial === false ? steps.slice(1) : steps;
 }
 
-/** Adds up the rates of the nodes that have figures for the same time. */
+/** Adds up the request rates of several nodes in one period, and takes their highest latencies. */
 export function totalOf(nodes: readonly Reading[]): Rates {
   const sum = (counter: "reads" | "writes" | "errors"): number =>
     Math.round(10 * nodes.reduce((total, node) => total + node[counter], 0)) / 10;

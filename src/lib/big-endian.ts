@@ -1,4 +1,4 @@
-/** Reads a big-endian unsigned integer of `length` bytes. For one length, byte order equals numeric order. */
+/** Reads a big-endian unsigned integer of `length` bytes. */
 export function readUint(bytes: Uint8Array, at: number, length: number): number {
   let value = 0;
   for (let i = 0; i < length; i++) value = value * 256 + bytes[at + i]!;

@@ -14,7 +14,7 @@ export class DurationHistogram implements DurationCounts {
   readonly buckets = new Float64Array(DURATION_BUCKETS);
   microseconds = 0;
 
-  /** `microseconds` is a whole number. */
+  /** Records one duration, which must be a whole number of microseconds. */
   record(microseconds: number): void {
     this.microseconds += microseconds;
     this.buckets[microseconds <= 1 ? 0 : 32 - Math.clz32(Math.min(microseconds - 1, 2 ** 30))]!++;

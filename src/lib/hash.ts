@@ -3,7 +3,6 @@ export function xxh64(bytes: Uint8Array, seed = 0n): bigint {
   return Bun.hash.xxHash64(bytes, seed);
 }
 
-/** The 64-bit XXH3 of `bytes`. */
 export function xxh3(bytes: Uint8Array): bigint {
   return Bun.hash.xxHash3(bytes);
 }
@@ -19,10 +18,7 @@ const P3 = 0xc2b2ae3d;
 const P4 = 0x27d4eb2f;
 const P5 = 0x165667b1;
 
-/**
- * XXH32 of `bytes[start, end)`, the same number as `xxh32` returns. It creates neither a view nor a copy,
- * which would cost more than the hash of a short key.
- */
+/** XXH32 of `bytes[start, end)`. This avoids `subarray`, which costs more than hashing a short key. */
 export function xxh32Of(bytes: Uint8Array, start: number, end: number, seed = 0): number {
   let at = start;
   let hash = seed + P5;

@@ -1,4 +1,3 @@
-/** The part of a node's clock that `TurnClock` needs. */
 interface Clock {
   nowMs(): number;
   endOfTurn(callback: () => void): void;

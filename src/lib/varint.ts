@@ -1,6 +1,6 @@
 /** Encodes unsigned integers below 2^32 in LEB128: 7 bits per byte, lowest bits first, in at most 5 bytes. */
 
-/** Returns the offset after the last byte written. */
+/** Writes `value` at offset `at`, and returns the offset after it. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value >>> 0;
   let offset = at;

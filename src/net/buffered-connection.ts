@@ -32,11 +32,11 @@ export interface ConnectionProtocol {
   readonly isIdle: boolean;
   /** Whether a request has been read but cannot start yet, for example until earlier requests finish. */
   readonly isBlocked: boolean;
-  /** Whether the node may keep buffering this client's requests while it cannot handle them (`ReadAhead`). */
+  /** Whether the node may keep reading and buffering this client's requests while it cannot handle them. */
   readonly mayReadAhead?: boolean;
   /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
-  /** The total time spent on long requests so far; see `WorkMeter.measuredMs`. */
+  /** A running total of the time spent on long requests, from which the connection decides when to yield. */
   readonly measuredMs?: number;
   /**
    * Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread.
@@ -62,7 +62,6 @@ export interface ConnectionProtocol {
    * request begins.
    */
   refuse(error: ProtocolError): void;
-  /** Called when the connection has closed. */
   closed(): void;
 }
 
@@ -126,7 +125,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #isHeld = false;
   /** Whether the input holds no complete request. */
   #needsBytes = true;
-  /** The bytes of buffered input that count against the limits of `ReadAhead`. */
+  /** The bytes of requests that were received but cannot be handled yet, as last reported to `ReadAhead`. */
   #aheadBytes = 0;
 
   constructor(
@@ -202,14 +201,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /**
-   * See `WriteGate.admit`. The protocol keeps a request that is not admitted, and offers it again in
-   * `handleNext`.
+   * Admits a write of `bytes`, and returns its start time. Returns `undefined` if too many bytes of writes
+   * are in flight; the protocol must then keep the request, and try again in `handleNext`.
    */
   admitWrite(bytes: number): number | undefined {
     return this.#flushQueue.writes.admit(this, bytes);
   }
 
-  /** See `WriteGate.release`. */
+  /** Reports that a write has got its reply, which makes room for waiting writes. */
   releaseWrite(bytes: number, startedMs: number, hasSucceeded: boolean): void {
     this.#flushQueue.writes.release(this, bytes, startedMs, hasSucceeded);
   }
@@ -251,16 +250,15 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /**
-   * Checks periodically whether a paused connection may read again. Polling is necessary, because no event
-   * reports that the client has stopped reading replies, or that another connection has freed read-ahead
-   * memory.
+   * Checks whether a paused connection may read again. This is polled, because no event signals the reasons
+   * to resume, such as memory that another connection has freed.
    */
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
     else if (!this.#isHeld && this.#protocol.isWaiting && !this.#mayReadAhead()) {
-      // A command is blocked, and there is no memory left to read what follows it. Without reading, the node
-      // would not notice a disconnect, so it ends the connection.
+      // A command such as `BLPOP` is waiting, and the commands behind it have filled the input buffer. The
+      // node cannot read on, so it would not notice if the client left. End the connection instead.
       this.hasLeft = true;
       this.#logEnd(`${this.#protocol.input.bufferedBytes} bytes of commands wait behind a blocked one`);
       this.#protocol.quit();
@@ -286,7 +284,6 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     if (this.output.length >= SEND_AT_BYTES) this.#send();
   }
 
-  /** Calls `onFlush` at the end of this turn of the event loop. */
   queueFlush(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
@@ -361,8 +358,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
       protocol.checkInput();
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
-      // The protocol could not attribute the exception to a request, so the state of the connection is
-      // unknown.
+      // An unexpected exception leaves the connection in an unknown state, so close it.
       else this.disconnect(failureResponse(error, this.#env.log).message);
     } finally {
       if (!this.#hasMore) protocol.sendQueued?.();
@@ -409,7 +405,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #chargeInput(): void {
     const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
     if (bytes <= 0 && this.#aheadBytes === 0) return;
-    // An incomplete request does not count as read-ahead, because the server has a separate limit for it.
+    // Do not count an incomplete request, because the server has a separate limit for those.
     const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
     this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
     this.#aheadBytes = aheadBytes;

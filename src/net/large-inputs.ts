@@ -6,12 +6,9 @@ export interface HeldInput {
   release(): void;
 }
 
-/** A shorter chunk of input is cheap to handle, so it never pauses its connection. */
+/** A chunk of input counts as large from this size on. Smaller chunks never pause their connection. */
 const LARGE_BYTES = 64 * 1024;
-/**
- * The interval at which held connections are released, one at a time. It is enough to handle a chunk of half
- * a megabyte.
- */
+/** Paused connections resume one at a time, at this interval. It suffices to handle 512 KiB of input. */
 const RELEASE_MS = 1;
 
 /**

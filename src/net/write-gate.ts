@@ -20,18 +20,16 @@ const DOUBLING_MS = 2000;
 const SMALL_BYTES = 4096;
 
 /**
- * When the bound on the bytes in flight is reached, each connection may still have this fraction of the bound
- * in flight. So ordinary clients continue while the writes of a bulk load are stuck, for example in a group
- * without a majority. These extra bytes are counted separately, against a second bound of the same size, so
- * that they take no room from the waiting connections.
+ * When the node's limit on writes in flight is reached, each connection may still use this fraction of the
+ * limit. So ordinary clients continue while a bulk load is stuck. All connections together get about one more
+ * limit's worth of bytes in this way.
  */
 const CONNECTION_SHARE = 1 / 64;
 
-/** What the gate knows of one connection. */
 export interface Writer {
   /**
-   * The gate maintains both counters. `writeBytes` is the size of the connection's writes in flight.
-   * `extraBytes` is the part of it that was admitted beyond the bound (see `CONNECTION_SHARE`).
+   * `writeBytes` is the size of the connection's writes in flight. `extraBytes` is the part of it that was
+   * admitted although the node was at its limit. Only the gate changes these counters.
    */
   writeBytes: number;
   extraBytes: number;
@@ -61,7 +59,7 @@ export class WriteGate {
     return this.#waiting.size;
   }
 
-  /** Whether the connection waits for `resumeWrites`. */
+  /** Whether the connection's next write was not admitted, and is waiting for room. */
   holds(writer: Writer): boolean {
     return this.#waiting.size > 0 && this.#waiting.has(writer);
   }
@@ -84,9 +82,10 @@ export class WriteGate {
 
   /** Frees the bytes of a write that has got its reply, and lowers the bound if the write was slow. */
   release(writer: Writer, bytes: number, startedMs: number, hasSucceeded: boolean): void {
-    // The connection has closed, and `closed` has freed its bytes already.
+    // If the connection has closed, its bytes were freed already.
     if (writer.writeBytes === 0) return;
-    // A write that started before the bound was last lowered does not show that the new bound is too high.
+    // Halve the bound after a slow write. Ignore writes that started before the last halving, because they
+    // say nothing about the new bound.
     if (hasSucceeded && startedMs > this.#loweredMs && this.#turn.nowMs() - startedMs > SLOW_MS) {
       this.#lowered = Math.max(BYTES_MIN, Math.min(this.#bound, this.#bytes) / 2);
       this.#loweredMs = this.#turn.nowMs();

@@ -99,7 +99,7 @@ export async function buildComponents(
   services.access.learn(membership.metadata.users, membership.knowsUsers);
   const systemMachine = new SystemMachine((metadata) => {
     keyspaces.learn(metadata.keyspaces);
-    // Tell the router in this turn, so that FUNCTION LOAD does not wait for the next tick.
+    // Tell the router about changed Redis functions now, or FUNCTION LOAD would reply only at the next tick.
     if (metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
@@ -344,7 +344,7 @@ export async function buildComponents(
   };
 }
 
-/** What the feeds of key events need to know about this node's replicas and keyspaces. */
+/** Gives the feeds of key events (keyspace notifications) access to this node's replicas and keyspaces. */
 function keyStoreOf(
   { env }: Services,
   { host, replicas, keyspaces }: Pick<Components, "host" | "replicas" | "keyspaces">,

@@ -209,7 +209,7 @@ export function buildRouter(
   return { backups, coordinator, router, status };
 }
 
-/** Returns an error message that names the members that have not proven their identity to this node. */
+/** Returns an error message if any member has not proven its identity to this node, or else `undefined`. */
 export function validatePeers(services: Services, { nodes }: Membership): string | undefined {
   const unproven = nodes.filter(({ id }) => id !== services.config.id && !services.peers.isProven(id));
   if (unproven.length === 0) return undefined;

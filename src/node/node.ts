@@ -36,8 +36,8 @@ export interface FlotillaNode extends RequestHandler {
    */
   start(): Promise<void>;
   /**
-   * Resolves when this node has its replicas, and each of them knows its leader. Rejects with `StartError` if
-   * the cluster refuses this node.
+   * Resolves when this node has created all its replicas, and each of them knows its leader. Rejects with
+   * `StartError` if the cluster refuses this node.
    */
   ready(): Promise<void>;
   /**
@@ -103,7 +103,7 @@ class Node implements FlotillaNode {
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
       upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
-      // The replicas of a new cluster are created only once its metadata is saved.
+      // Wait for every replica that this node should have. In a new cluster, they do not exist at first.
       membership.replicaSets.every(
         ({ current }, shard) =>
           !current.voters.includes(this.#services.config.id) || host.replicaOf(shardId(shard)) !== undefined,

@@ -64,7 +64,6 @@ export class PeerEvents implements PeerListener {
     return this.#connected.has(node) && this.#node.gossip.view.stateOf(node) !== "dead";
   }
 
-  /** Whether the node is this one or a reachable one. */
   readonly isUp = (node: NodeId): boolean => node === this.#node.config.id || this.isReachable(node);
 
   connected(node: NodeId): void {

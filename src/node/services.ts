@@ -147,8 +147,9 @@ export class Services {
         const { host } = this.components!;
         for (const shard of host.ledShards(includesIdle ? host.replicas : host.active)) {
           const replica = host.replicaOf(shard)!;
-          // Do not announce a group that is about to split. Gossip keeps the highest term of each shard, so
-          // the parent group's term would hide the leaders of the new group.
+          // Do not gossip that this node leads a group that is about to split. For each shard, gossip keeps
+          // only the leader with the highest term, so this claim could hide the leader of the split-off
+          // group.
           if (!replica.splits.pending?.isInLog) note(shard, replica.term);
         }
       },

@@ -11,7 +11,7 @@ type Execute = (sink: ReplySink) => void;
 interface DeferredRead {
   readonly execute: Execute;
   readonly requestId: number;
-  /** The size of the value that the first execution returned, and for which the connection had no room. */
+  /** The size of the value that did not fit into the output when the read first ran. */
   readonly bytes: number;
   readonly deferredMs: number;
 }
@@ -38,7 +38,7 @@ export class ForwardedReads {
   readonly #clock: Clock;
   readonly #limits: ServerLimits;
   readonly #deferred: DeferredRead[] = [];
-  /** The bytes of output that are reserved for the responses of repeated reads in flight. */
+  /** The total size of the values that are being read again. Room in the output is reserved for them. */
   #expectedBytes = 0;
 
   constructor(output: Output, clock: Clock, limits: ServerLimits) {
@@ -58,7 +58,7 @@ export class ForwardedReads {
     });
   }
 
-  /** Repeats the reads for which there is room now. Must not be called during a reply. */
+  /** Executes the postponed reads again, as far as the output has room. Must not be called during a reply. */
   resume(): void {
     while (this.#deferred.length > 0 && this.#hasRoom) {
       const { bytes, execute } = this.#deferred.shift()!;
@@ -79,8 +79,8 @@ export class ForwardedReads {
   }
 
   /**
-   * Whether another long value may be sent. The threshold is far below `replyBytesMax`, at which the
-   * connection is closed, because short responses have to wait behind the unread bytes.
+   * Whether the output has room for another long value. Long values may fill only an eighth of the limit,
+   * because every short response has to wait behind them.
    */
   get #hasRoom(): boolean {
     return this.#output.unreadBytes + this.#expectedBytes < this.#limits.replyBytesMax / 8;

@@ -36,7 +36,7 @@ const NO_PING = 0;
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
   heard(node: NodeId): void;
-  /** The earliest time at which `node` can have sent the frame with this header (`MessageDates.received`). */
+  /** Returns the earliest time at which `node` can have sent the frame with this header. */
   dateOf(node: NodeId, header: number): number;
   left(incoming: IncomingPeer, node: NodeId): void;
 }
@@ -55,13 +55,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #backpressure: Backpressure;
   readonly #reads: ForwardedReads;
   readonly #writer = new ByteWriter();
-  /** Gossip is sent at once, not at the end of the turn. */
+  /** A separate buffer, because gossip is sent at once, while `#writer` waits for the end of the turn. */
   readonly #gossipWriter = new ByteWriter();
   readonly #deliver: (group: GroupId, message: GroupMessage) => void;
   #reader = new FrameReader(HELLO_BYTES_MAX);
   /** Reassembles the long frames that arrive in parts. */
   readonly #parts = new FrameReader(PEER_FRAME_BYTES_MAX);
-  /** The peer's hello, or `undefined` until the peer is admitted. */
+  /** The peer's handshake message, or `undefined` until this node has accepted it. */
   #hello: PeerHello | undefined;
   /**
    * The random challenge that was sent to the peer. Its next hello must answer it, to prove that it knows the
@@ -95,7 +95,6 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#silence = new Silence(this.#acceptedMs, deps.limits.peerIdlePingMs);
   }
 
-  /** The hello of the admitted node, while the connection is open. */
   get hello(): PeerHello | undefined {
     return this.#closed ? undefined : this.#hello;
   }
@@ -105,8 +104,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * Incomplete frames do not count against the server's limit: an admitted peer is trusted, and before
-   * admission only a small hello is accepted.
+   * Always 0, which exempts peers from the server's limit on incomplete requests. An admitted peer is
+   * trusted, and any other can send only a small hello.
    */
   get unfinishedBytes(): number {
     return 0;
@@ -178,7 +177,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (!this.#closed) this.#reads.resume();
   }
 
-  /** The peer has closed its side of the connection, and expects no more responses. */
+  /** Called when the peer has closed its side of the connection. It expects no more responses. */
   ended(): void {
     this.#finish();
   }
@@ -212,8 +211,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * Returns a reason to close the connection if the peer was admitted without proof of its identity, and the
-   * cluster requires proof now. That happens when the first user is created.
+   * Returns a reason to close the connection if the peer never proved its identity, and proof is now
+   * required. The cluster starts to require proof when its first user is created.
    */
   #faultOfProof(): string | undefined {
     const isTrusted =
@@ -233,7 +232,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#leaveIfDone();
   }
 
-  /** Closes the connection now. */
+  /** Sends the buffered responses, and closes the connection. */
   leave(): void {
     this.#send();
     this.#finish();
@@ -266,9 +265,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * Sends a challenge if the peer has yet to prove that it knows the cluster's secret, and returns whether it
-   * did. The caller then ignores this hello. The peer's second hello carries the proof, which is checked
-   * here.
+   * Authenticates the peer by the cluster's secret, which takes two hellos. For the first, this method sends
+   * a challenge and returns `true`, and the caller ignores that hello. For the second, it checks the peer's
+   * proof.
    */
   #mustChallenge({ node, challenge, proof }: PeerHello): boolean {
     const { env, secrets, self } = this.#deps;
@@ -389,8 +388,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #leaveIfDone(): void {
     if (!this.#stopping || this.#closed || this.#inFlight > 0) return;
     if (this.#node !== undefined) {
-      // This node reads no further requests. The error below follows the last response, so the peer knows
-      // that its unanswered requests were not executed.
+      // Tell the peer that this node is stopping. Every executed request has been answered by now, so the
+      // peer can safely retry the rest elsewhere.
       const message = `${this.#deps.self} is stopping`;
       encodeResponse(this.#writer, { kind: "error", error: "SHUTTING_DOWN", message, leader: undefined }, 0);
     }

@@ -25,7 +25,6 @@ interface LongMessage {
  */
 export class LongMessages {
   readonly #messages: LongMessage[] = [];
-  /** How much of the first message was sent. */
   #sentBytes = 0;
   #byteLength = 0;
   readonly #streams = new Set<MessageStream>();
@@ -40,8 +39,8 @@ export class LongMessages {
   }
 
   /**
-   * Whether new messages of `stream` must be queued here even if they are short, so that they do not overtake
-   * a long one.
+   * Whether a message of `stream` is waiting here. If so, even short messages of that stream must queue
+   * behind it, to stay in order.
    */
   holds(stream: MessageStream): boolean {
     return this.#streams.has(stream);

@@ -1,12 +1,12 @@
 import type { Clock, Env } from "../env/env.ts";
 import { PauseDetector } from "../replica/read/pause-detector.ts";
 
-/** The minimum time between two frame numbers. Frames that are sent within this time share a number. */
+/** This node moves on to its next frame number at most this often. Frames in between share a number. */
 const RESOLUTION_MS = 2;
-/** For how many of its latest frame numbers this node remembers the time of first use. */
+/** This node remembers this many of its latest frame numbers, and when it first sent each. */
 const REMEMBERED = 512;
 const NUMBERS = 0x1_0000;
-/** A suspension of this machine is ignored if it is shorter than this. */
+/** A suspension of this machine, such as a paused VM, is ignored if it is shorter than this. */
 const PAUSE_MS_MIN = 50;
 
 /**
@@ -22,7 +22,7 @@ export class MessageDates {
   #number: number;
   #usedMs = Number.NEGATIVE_INFINITY;
   /**
-   * Two ring buffers, indexed by frame number modulo `REMEMBERED`: the number, and when it was first sent.
+   * When each recent frame number was first sent. Both arrays are indexed by the number modulo `REMEMBERED`.
    */
   readonly #numbers = new Uint16Array(REMEMBERED);
   readonly #timesMs = new Float64Array(REMEMBERED);
@@ -32,8 +32,8 @@ export class MessageDates {
   #heard = 0;
 
   /**
-   * The first frame number is random. After a restart of this node, the peer may still echo a number from
-   * before the restart, which should not match a new one.
+   * The first frame number is random, so that the peer's echo of a number from before this node's restart is
+   * unlikely to match a new one.
    */
   constructor(env: Pick<Env, "clock" | "random">) {
     this.#clock = env.clock;
@@ -41,7 +41,7 @@ export class MessageDates {
     this.#number = env.random.below(NUMBERS - 1);
   }
 
-  /** The header of a frame that is sent now. */
+  /** Returns the header for an outgoing frame: this node's frame number, and the last one from the peer. */
   header(): number {
     const nowMs = this.#clock.nowMs();
     if (nowMs >= this.#usedMs + RESOLUTION_MS) {
@@ -54,8 +54,9 @@ export class MessageDates {
   }
 
   /**
-   * Records the header of a received frame. Returns the earliest time, on this node's clock, at which the
-   * frame can have been sent. Returns negative infinity if the echoed number is unknown.
+   * Takes the header of a received frame, and returns the earliest time at which the peer can have sent it.
+   * That is when this node first sent the number that the header echoes, or `-Infinity` if it has no record
+   * of that.
    */
   received(header: number): number {
     // A node of an earlier version sends no numbers.
@@ -69,14 +70,14 @@ export class MessageDates {
 
   /**
    * Forgets the recorded times if the machine was suspended. The monotonic clock stands still during a
-   * suspension, so those times would make messages look newer than they are.
+   * suspension, so a time from before it would seem more recent than it is.
    */
   #noticePause(): void {
     const pauses = this.#pauses.check();
     if (pauses === this.#pausesSeen) return;
     this.#pausesSeen = pauses;
     this.#numbers.fill(0);
-    // Make the next frame take a new number, because the current one also dates from before the suspension.
+    // Start a new frame number with the next frame, because the current number's time was just erased.
     this.#usedMs = Number.NEGATIVE_INFINITY;
   }
 

@@ -43,7 +43,7 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
-/** A peer counts as watched, and is pinged more often, for this long after each read of `silentMs`. */
+/** After `silentMs` is read, the peer is pinged more often for this long. */
 const WATCHED_MS = 1_000;
 /**
  * A peer is pinged at least this often, because its pong carries its wall-clock time, which this node
@@ -63,7 +63,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   readonly #deps: PeersDependencies;
   readonly #flushQueue: FlushQueue;
   readonly #writer = new ByteWriter();
-  /** Gossip is sent at once, not at the end of the turn. */
+  /** A separate buffer, because gossip is sent at once, while `#writer` waits for the end of the turn. */
   readonly #gossipWriter = new ByteWriter();
   readonly #forwards: ForwardTable;
   /** Finds the earliest time at which the peer can have sent each of its Raft messages. */
@@ -73,7 +73,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #phase: "idle" | "waiting" | "connecting" | "preamble" | "hello" | "ready" | "stopped" = "idle";
   #connection: Connection | undefined;
   #reader = new FrameReader(PEER_FRAME_BYTES_MAX);
-  /** The first bytes of an incomplete reply to the preamble. */
+  /** The bytes received so far of the peer's reply to the preamble, which opens every connection. */
   #preambleReply: Uint8Array = new Uint8Array(0);
   readonly #long = new LongMessages();
   #hello: PeerHello | undefined;
@@ -87,7 +87,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #knowsSecret = false;
   /** Whether the peer is known to accept TLS connections. */
   #takesTls = false;
-  /** The offset in `#writer` of the unfinished frame of Raft messages (a bundle), or -1 if there is none. */
+  /** Where the unfinished frame of Raft messages starts in `#writer`, or -1 if there is none. */
   #bundleStart = -1;
   #isQueued = false;
   #dropped = 0;
@@ -95,17 +95,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #retryMs: number;
   /** The start of the current attempt to connect. */
   #startedMs = 0;
-  /**
-   * When bytes last arrived on this connection, and when they last arrived on either connection with the
-   * peer.
-   */
+  /** When the peer last sent bytes: on this connection, and on either of the two connections with it. */
   #connectionHeardMs = 0;
   #nodeHeardMs: number | undefined;
-  /** The peer's silence on the current connection. Each attempt to connect replaces it. */
   #silence: Silence;
   /**
-   * `#sentBytes` counts all bytes written to this connection. At the last sweep, `#queuedBytes` of them were
-   * still queued, and the operating system had accepted `#takenBytes`.
+   * `#sentBytes` counts all bytes written to this connection. The other two split that count at the last
+   * periodic check: still in the send queue, or taken by the operating system.
    */
   #sentBytes = 0;
   #queuedBytes = 0;
@@ -113,7 +109,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #pingedMs = 0;
   /** The request id of the last ping. */
   #pingNumber = 0;
-  /** When `silentMs` was last read, and since when the peer has been watched without interruption. */
+  /** When `silentMs` was last read, and when such reads began to cause the current run of frequent pings. */
   #askedMs = Number.NEGATIVE_INFINITY;
   #watchedSinceMs = 0;
   /** The last logged reason for a failure. Repeated failures with the same reason are not logged again. */
@@ -184,9 +180,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * How long the peer has been silent on both connections. Reading this property makes the peer "watched" for
-   * `WATCHED_MS`, so that it is pinged more often. Silence from before the watching began does not count,
-   * because pings were rare then.
+   * How long nothing has arrived from the peer, on either connection. Reading this property also makes this
+   * node ping the peer more often for the next `WATCHED_MS`. Silence counts only from the start of these
+   * frequent pings, because a healthy peer that is rarely pinged is silent too.
    */
   get silentMs(): number {
     const nowMs = this.#deps.env.clock.nowMs();
@@ -212,7 +208,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#phase === "ready";
   }
 
-  /** The peer's hello, while it is connected. */
   get hello(): PeerHello | undefined {
     return this.isConnected ? this.#hello : undefined;
   }
@@ -273,7 +268,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return true;
   }
 
-  /** See `PeerNetwork.forward`. */
+  /** Forwards a request to the peer. `sink` gets the peer's response, or an error. */
   forward(request: ClientRequest, sink: ReplySink, requestId: number, isRelayed: boolean): void {
     if (this.#phase !== "ready") {
       refuse(sink, requestId, "UNAVAILABLE", `${this.#node} is not connected; try again`);
@@ -304,7 +299,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     else this.#mark();
   }
 
-  /** See `PeerNetwork.sendToReplica`. */
+  /** Sends a message of a leaderless keyspace. Drops it if there is no connection, or the queue is full. */
   sendToReplica(body: Uint8Array): void {
     if (this.#phase !== "ready" || this.#full()) return;
     this.#endBundle();
@@ -312,7 +307,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#mark();
   }
 
-  /** Pings the node now, if there is a connection. */
   ping(): void {
     if (this.#phase === "ready") this.#ping(this.#deps.env.clock.nowMs());
   }
@@ -429,7 +423,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#connection?.encryption === undefined && this.#deps.env.transport.certificate !== undefined;
   }
 
-  /** Connects again, with TLS. */
+  /** Closes the unencrypted connection, and opens one with TLS. */
   #encrypt(): void {
     this.#takesTls = true;
     this.#dropConnection("destroy");
@@ -613,7 +607,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#forwards.failAll("the connection was lost");
   }
 
-  /** Takes the frame that begins at `start` out of the output, to send it in parts. */
+  /** Moves the long frame at `start` from the output to the queue of messages that are sent in parts. */
   #sendInParts(stream: MessageStream, start: number): void {
     this.#long.add(stream, this.#writer.view(start));
     this.#writer.truncate(start);
@@ -626,9 +620,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Counts the peer as alive if it is reading a backlog, because pings wait behind that backlog and get no
-   * pong. Only progress on bytes that were queued at the last sweep counts. The operating system accepts
-   * other bytes into its buffer even if the peer is dead.
+   * Counts the peer as alive while the socket's send queue drains, because pings are stuck in that queue and
+   * get no pong. This applies only if the queue was non-empty at the last check: until its own buffer is
+   * full, the operating system accepts bytes even for a dead peer.
    */
   #noticeProgress(queuedBytes: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;
@@ -689,5 +683,4 @@ function refuse(sink: ReplySink, requestId: number, error: ErrorName, message: s
   sink.reply(requestId, { kind: "error", error, message, leader: undefined });
 }
 
-/** The state of the outgoing connection to a peer. */
 export type OutgoingStatus = Omit<PeerStatus, "state">;

@@ -24,7 +24,6 @@ import { OutgoingPeer, type OutgoingStatus } from "./outgoing-peer.ts";
 import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 
 export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
-  /** Connects to all other members. */
   start(): void;
   /** Connects to the new nodes in `addresses`, and disconnects from those that are gone. */
   membersChanged(): void;
@@ -32,16 +31,12 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   stop(): void;
   /** The state of each outgoing connection, sorted by node id. */
   status(): OutgoingStatus[];
-  /**
-   * Two maximums over all peers: the bytes that wait to be sent, and the forwarded requests without a
-   * response.
-   */
+  /** The longest send queue (in bytes) and the most unanswered forwarded requests of any one peer. */
   readonly queues: readonly QueueStatus[];
   /** Pings all connected nodes now. */
   ping(): void;
-  /** Whether this node has a connection to `node`. */
   isConnected(node: NodeId): boolean;
-  /** The hello of `node`, while this node has a connection to it. */
+  /** The handshake message (hello) of `node`, or `undefined` if it is not connected. */
   helloOf(node: NodeId): PeerHello | undefined;
   /** Whether `node` is connected, and has proven its identity by a certificate or the cluster's secret. */
   isProven(node: NodeId): boolean;
@@ -81,8 +76,8 @@ class PeerSet implements Peers {
     for (const [node, peer] of this.#outgoing) {
       const current = addresses.get(node);
       if (current === undefined || peer.useAddresses(current)) continue;
-      // The peer's address has changed, so the next loop opens a new outgoing connection. The peer's incoming
-      // connection may stay open.
+      // The peer has a new address. Close the connection to the old one; the loop below connects to the new
+      // one.
       this.#outgoing.delete(node);
       this.#droppedByClosed += peer.droppedMessages;
       peer.stop();
@@ -221,9 +216,9 @@ class PeerSet implements Peers {
       left: (incoming, node) => {
         if (this.#incoming.get(node) !== incoming) return;
         this.#incoming.delete(node);
-        // A broken outgoing connection starts an election if the peer was a leader. But the dead leader's
-        // last messages can still arrive on the incoming connection, and cancel that election. In that case,
-        // report the disconnect again.
+        // If the peer was a leader, losing the outgoing connection started an election. Its last messages may
+        // have arrived later on this incoming connection, and cancelled that election. So report the loss
+        // again.
         if (hasLateMessages && this.#isStarted && !this.isConnected(node))
           this.#deps.listener.disconnected(node);
       },

@@ -30,9 +30,7 @@ interface Vessel {
   readonly high: number;
 }
 
-/**
- * Returns how many replicas each node should hold if there are `shards` replica sets of `size` nodes each.
- */
+/** Returns how many replicas each node should hold, for `shards` shards with `size` replicas each. */
 export function replicaShares(domains: FailureDomains, shards: number, size: number): Float64Array {
   const shares = new Float64Array(domains.nodes.length);
   const vesselOf = (domain: Domain): Vessel => {
@@ -49,9 +47,7 @@ export function replicaShares(domains: FailureDomains, shards: number, size: num
   return shares;
 }
 
-/**
- * Distributes as much of `amount` as possible in proportion to `weights`. Node `i` gets at most `most[i]`.
- */
+/** Divides `amount` among nodes in proportion to `weights`, but gives node `i` at most `most[i]`. */
 export function cappedShares(
   weights: readonly number[],
   most: readonly number[],
@@ -63,7 +59,7 @@ export function cappedShares(
   return shares;
 }
 
-/** Distributes `amount` to the nodes of `vessel`. */
+/** Divides `amount` replicas among the nodes of a zone or host, and writes the results to `shares`. */
 function pour(vessel: Vessel, amount: number, shares: Float64Array): void {
   if (vessel.node !== undefined) {
     shares[vessel.node] = amount;
@@ -74,8 +70,8 @@ function pour(vessel: Vessel, amount: number, shares: Float64Array): void {
 }
 
 /**
- * The number of replicas in `vessel` if each node holds `level` replicas per unit of its weight, clamped to
- * the vessel's limits.
+ * The number of replicas in a zone, host or node if each node gets `level` times its weight. The result is
+ * clamped to the minimum and maximum of that zone, host or node.
  */
 function held(vessel: Vessel, level: number): number {
   let sum = vessel.weight * level;

@@ -26,7 +26,6 @@ export type Members = Pick<Configuration, "voters" | "learners">;
 /** No members: the configuration of a replica that has not joined its group yet. */
 export const NO_MEMBERS: Configuration = { voters: [], outgoing: [], learners: [] };
 
-/** The configuration of a new group of `voters`. */
 export function initialConfiguration(voters: readonly NodeId[]): Configuration {
   return { voters: [...voters].sort(), outgoing: [], learners: [] };
 }
@@ -127,7 +126,6 @@ export function faultOf({ voters, learners }: Members): string | undefined {
   return twice === undefined ? undefined : `${twice} is named twice`;
 }
 
-/** Whether two sorted lists are the same. */
 export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
   return a.length === b.length && a.every((node, at) => node === b[at]);
 }
@@ -138,13 +136,10 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
  */
 export class ConfigurationHistory {
   #memberships: Membership[];
-  /**
-   * For members of `#memberships[0]`: the index of an earlier, discarded configuration since which the node
-   * has been a member without interruption.
-   */
+  /** The index at which each member joined, if that configuration has been dropped from `#memberships`. */
   readonly #joined = new Map<NodeId, LogIndex>();
 
-  /** `base` applies at the start. `entries` are the config entries of the log. */
+  /** Starts with the configuration `base`, followed by the later ones among the config entries `entries`. */
   constructor(base: Membership, entries: readonly Entry[]) {
     this.#memberships = [base];
     for (const entry of entries) if (entry.index > base.index) this.appended(entry);
@@ -154,15 +149,15 @@ export class ConfigurationHistory {
     return this.#memberships[this.#memberships.length - 1]!;
   }
 
-  /** Whether `node` is a voter in the current configuration, or in one that a truncation could restore. */
+  /** Whether `node` is a voter in the last committed configuration, or in any later one. */
   isVoterOfAny(node: NodeId): boolean {
     for (const { configuration } of this.#memberships) if (isVoter(configuration, node)) return true;
     return false;
   }
 
   /**
-   * The index of the earliest configuration from which `node`, a current member, is known to have been a
-   * member without interruption.
+   * The index of the configuration that added `node`, or of the oldest known one if it was added earlier.
+   * `node` must be a member now. If it has left and rejoined, the last addition counts.
    */
   memberSince(node: NodeId): LogIndex {
     const absent = this.#memberships.findLastIndex(({ configuration }) => !isMember(configuration, node));
@@ -210,7 +205,7 @@ export class ConfigurationHistory {
   }
 }
 
-/** The members of a group according to a committed entry, as a leader of `term` reported them. */
+/** The committed members of a group, as reported by its leader in `term`. */
 export interface CommittedMembers extends Configuration {
   readonly term: number;
   /** The index of the entry, or 0 for the group's initial members. */

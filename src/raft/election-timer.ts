@@ -24,15 +24,13 @@ export class ElectionTimer {
   }
 
   /**
-   * Call this when the node hears the leader or grants a vote. A shortened timeout is replaced by a random
-   * one.
+   * Called when the node hears the leader or grants a vote. Also undoes `shorten`, with a new random timeout.
    */
   restart(): void {
     if (this.#isShortened) this.randomize();
     else this.#elapsed = 0;
   }
 
-  /** Restarts with a timeout of `ticks`. */
   restartWith(ticks: number): void {
     this.#elapsed = 0;
     this.#isShortened = false;
@@ -56,14 +54,13 @@ export class ElectionTimer {
   }
 
   /**
-   * If the timeout was shortened, delays it until at least `ticks` from now, to give another candidate time
-   * to win.
+   * Gives another candidate at least `ticks` to win before this node campaigns. Applies only after `shorten`.
    */
   postpone(ticks: number): void {
     if (this.#isShortened) this.#timeout = Math.max(this.#timeout, this.#elapsed + ticks);
   }
 
-  /** Whether the timeout plus `extra` ticks has passed. `extra` is ignored if the timeout was shortened. */
+  /** Whether the timeout, extended by `extra` ticks, has passed. After `shorten`, no extension applies. */
   expiredBy(extra: number): boolean {
     return this.#elapsed >= this.#timeout + (this.#isShortened ? 0 : extra);
   }

@@ -14,9 +14,7 @@ import { type HardState, type LogFloor, NO_FLOOR, type RaftConfig, type Role } f
  * for one election.
  */
 const SUCCESSION_TICKS = 2;
-/**
- * If the leader falls silent, its followers campaign one after another, `electionTicks / RANKS` ticks apart.
- */
+/** If the leader falls silent, this many followers campaign per election timeout, one after another. */
 const RANKS = 5;
 
 /**
@@ -45,12 +43,9 @@ export class Election {
   readonly #timer: ElectionTimer;
   readonly #patience: Patience;
   readonly #electionTicks: number;
-  /**
-   * Whether leases are on. If so, this node must not vote for an election timeout after it has heard a leader
-   * (`lease.ts`).
-   */
+  /** With leases, a node that hears a leader promises not to vote during the next election timeout. */
   readonly #usesLeases: boolean;
-  /** The last log entry of an earlier replica of this group that was dropped from this node. */
+  /** If this node has deleted an earlier replica of the group: the index and term of its last log entry. */
   readonly #floor: LogFloor;
 
   #role: Role = "follower";
@@ -61,16 +56,15 @@ export class Election {
    * The last leader, if the connection to it broke. It is left out of the order in which the voters campaign.
    */
   #lostLeader: NodeId | undefined;
-  /** The last leader that was heard. */
   #lastLeader: NodeId | undefined;
   /** Ticks since any leader was heard. */
   #sinceLeader: number;
   /** Set while this node is a candidate or pre-candidate. */
   #ballot: Ballot | undefined;
   /**
-   * A recent pre-vote request that this node ignored because the leader seemed alive. The sender may just
-   * have noticed the leader's death first, so `onUnreachable` answers the request if this node loses the
-   * leader too.
+   * The last pre-vote request that this node ignored because the leader seemed alive. The sender may simply
+   * have noticed the leader's death first, so the request is answered if this node's connection to the leader
+   * breaks too.
    */
   #ignoredPreVote: { readonly request: VoteRequest; ticks: number } | undefined;
 
@@ -80,8 +74,8 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
-    // A restarted node may have heard a leader just before its crash, so it assumes that it did. A node in
-    // term 0 has never had a leader.
+    // After a restart, assume that a leader was heard just now, because that leader may still hold a lease.
+    // Only a node in term 0 is sure that it has never heard one.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
     this.#log = log;
     this.#outbox = outbox;
@@ -119,9 +113,8 @@ export class Election {
   }
 
   /**
-   * Sends an unsolicited heartbeat reply from a learner that has not heard its leader for an election
-   * timeout. The group may have quiesced (stopped its heartbeats) while the learner was away, and the reply
-   * wakes the leader. A voter does not need this, because its pre-vote has the same effect.
+   * Wakes the leader with a heartbeat reply, when this learner has heard nothing for an election timeout. The
+   * group may have become idle and stopped its heartbeats while the learner was offline.
    */
   #reportToLeader(): void {
     this.#timer.randomize();
@@ -130,7 +123,7 @@ export class Election {
     this.#outbox.now({ kind: "heartbeatReply", from: this.#id, to, term: this.#term, readRound: 0 });
   }
 
-  /** Becomes or stays a follower in `term`; the leader is unknown. */
+  /** Becomes a follower in `term`, and forgets who the leader is. */
   becomeFollower(term: Term): void {
     if (term > this.#term) {
       this.#term = term;
@@ -160,10 +153,9 @@ export class Election {
   }
 
   /**
-   * Handles a broken connection to `node`. If `node` is the leader, it is probably dead, so this node stops
-   * ignoring candidates. The voters campaign one after another, the first at once, so that they do not split
-   * the vote. The order rotates with the term. With leases, this method does nothing, because every voter
-   * must wait for its full election timeout.
+   * Handles a broken connection to `node`. If that is the leader, it is probably dead, so the voters campaign
+   * early, one after another to avoid a split vote. With leases, this method does nothing, because every
+   * voter must wait for its full election timeout.
    */
   onUnreachable(node: NodeId): void {
     if (node !== this.#leader || this.#role === "leader" || this.#usesLeases) return;
@@ -182,10 +174,9 @@ export class Election {
   }
 
   /**
-   * Sets this follower's election timeout so that the followers campaign one after another if the new leader
-   * falls silent. With the random timeouts of the paper, the first campaign would start later, and two
-   * candidates might split the vote. The first follower waits a little longer than an election timeout: the
-   * other followers may have heard the leader slightly later, and would still ignore candidates.
+   * Gives each follower of a new leader a different, fixed election timeout. If the leader falls silent, they
+   * campaign one after another, and do not split the vote. Even the first waits slightly more than
+   * `electionTicks`, because the others ignore candidates for that long after they last heard the leader.
    */
   #waitByRank(leader: NodeId): void {
     const rank = this.#rankWithout(leader);
@@ -195,8 +186,8 @@ export class Election {
   }
 
   /**
-   * Returns this node's place (from 0) in the order in which the voters other than `leader` campaign, or
-   * `undefined` if it is not one of them. The order rotates with the term.
+   * Returns this node's place in the order of campaigning: 0 for the first voter, 1 for the second, and so
+   * on. The order skips `leader`, and rotates with the term. Returns `undefined` if this node is not in it.
    */
   #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
@@ -237,9 +228,8 @@ export class Election {
     this.#leader = undefined;
     this.#term = nextTerm(this.#term);
     this.#votedFor = this.#id;
-    // The candidate's own vote counts from the start, although it is not durable yet. With other voters that
-    // is safe, because the vote requests leave only after the sync. A single voter wins at once, but its
-    // commits and reads wait for the log write that contains the vote.
+    // The candidate counts its own vote before that vote is durable. This is safe, because the vote requests
+    // leave only after the sync. A sole voter wins at once, but commits and reads nothing before the sync.
     this.#ballot = new Ballot(this.#log.membership.configuration, this.#id);
     if (this.#ballot.result === "won") this.#becomeLeader();
     else this.#requestVotes(false, transfer);
@@ -264,7 +254,7 @@ export class Election {
     }
   }
 
-  /** See `RaftCore`. */
+  /** Adopts `leader` without an election. A group that was just split off keeps the leader of its parent. */
   inheritLeader(leader: NodeId): void {
     if (leader === this.#id) this.#becomeLeader();
     else this.onLeaderHeard(leader);
@@ -280,14 +270,13 @@ export class Election {
   /** Handles a vote request of this term or a later one. */
   onVoteRequest(request: VoteRequest): void {
     // Ignore the candidate while the leader seems alive, so that a node that cannot hear the leader does not
-    // depose it. No refusal is sent: it would carry this node's term, which may be lower than the
-    // candidate's.
+    // depose it. Send no refusal either: a candidate with a higher term would discard it.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
     if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;
     if (request.term > this.#term && !request.preVote) this.becomeFollower(request.term);
-    // This node is free to vote if it has not chosen another node in the request's term. Only a pre-vote can
-    // still have a higher term here, and this node has not voted in that future term.
+    // A node votes for one candidate per term. If the request's term is still higher here, it is a pre-vote
+    // for a future term, in which this node has not voted yet.
     const free =
       request.term > this.#term ||
       this.#votedFor === request.from ||
@@ -302,8 +291,8 @@ export class Election {
   }
 
   /**
-   * Whether the only voters are the lost leader, `candidate` and this node. If this node then refuses the
-   * candidate, only this node can win, so it may campaign at once.
+   * Whether the group has no voters besides this node, `candidate` and the unreachable leader. If the
+   * candidate's log is too old for this node's vote, only this node can win, so it may campaign at once.
    */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
@@ -312,10 +301,11 @@ export class Election {
   }
 
   /**
-   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1). That
-   * includes the entries of an earlier, dropped replica on this node (`#floor`). A replica without any
-   * configuration accepts no candidate. It cannot be a voter yet, because a node is promoted only after its
-   * own log names it as a member.
+   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1), even
+   * with a replica of the group that it has since deleted.
+   *
+   * A replica that knows no voters yet refuses every candidate. Its vote cannot be needed, because a node
+   * becomes a voter only after it has received a configuration.
    */
   #isAcceptable({ lastIndex, lastTerm }: VoteRequest): boolean {
     const { membership } = this.#log;
@@ -326,7 +316,9 @@ export class Election {
     );
   }
 
-  /** See `RaftCore`. */
+  /**
+   * Whether the log is at least as new as that of any replica of this group that this node deleted earlier.
+   */
   get hasFormerLog(): boolean {
     return this.#reachesFloor(this.#log.lastIndex, this.#log.lastTerm);
   }
@@ -352,10 +344,7 @@ export class Election {
     });
   }
 
-  /**
-   * Handles a reply to this node's vote request, or to its pre-vote. A granted pre-vote carries the next
-   * term.
-   */
+  /** Counts a reply to this node's vote or pre-vote request, and acts once the election is decided. */
   onVoteReply(reply: VoteReply): void {
     const awaited = reply.preVote ? "preCandidate" : "candidate";
     if (this.#role !== awaited || this.#ballot === undefined) return;
@@ -365,8 +354,8 @@ export class Election {
     const result = this.#ballot.result;
     if (result === "lost") {
       this.becomeFollower(this.#term);
-      // Another candidate ran in this term, and may have lost too. Retry in the voters' fixed order, which
-      // avoids a second split vote sooner than random timeouts do.
+      // The vote may have been split. Retry after a delay that differs for each voter, which finds a winner
+      // sooner than random timeouts do.
       if (!reply.preVote && !this.#usesLeases) this.#scheduleCampaign();
     }
     if (result !== "won") return;
@@ -394,8 +383,8 @@ export class Election {
   }
 
   /**
-   * Whether this node may campaign. It must be a voter, now or after a rollback of uncommitted changes. Its
-   * log must also be at least as new as that of any earlier replica on this node.
+   * Whether this node may campaign. It must be a voter in the last committed configuration or a later one. If
+   * it has deleted an earlier replica of the group, its log must have caught up with that replica's.
    */
   #isPromotable(): boolean {
     return this.#log.isVoterOfAny(this.#id) && this.hasFormerLog;

@@ -22,10 +22,7 @@ import type { MembershipRefusal, RaftConfig, SnapshotRequest } from "./types.ts"
 
 const NO_DATA = new Uint8Array(0);
 
-/**
- * One set of voters, of which the leader needs a majority. `values` is scratch space with one number per
- * voter.
- */
+/** Voters of which the leader needs a majority. `values` is a reusable array with one number per voter. */
 interface VoterSet {
   readonly includesSelf: boolean;
   readonly followers: readonly Progress[];
@@ -43,19 +40,18 @@ export class Leadership {
   readonly #log: RaftLog;
   readonly #reads: ReadRounds;
   readonly #patience: Patience;
-  /** All other members, sorted. */
   #followers: readonly Progress[] = [];
   /**
-   * One set of voters, or in a joint configuration two: the new voters, then the outgoing ones. A decision
-   * needs a majority of each set.
+   * Normally one set of voters. During a membership change there are two, the new and then the old voters,
+   * and a decision needs a majority of each.
    */
   #voterSets: readonly VoterSet[] = [];
   /** The index of this term's first entry. All later entries are of this term too. */
   readonly #termStart: LogIndex;
   readonly #lease: Lease;
   /**
-   * Whether this node was the only voter when it was elected. If so, it won without waiting for the disk, and
-   * its term and vote may not be durable yet.
+   * Whether this node was the only voter when it was elected. A sole voter wins without waiting for the disk,
+   * so its term and vote may not be durable yet.
    */
   readonly #electedAlone: boolean;
   /** The number of ticks since this node became the leader. */
@@ -65,15 +61,15 @@ export class Leadership {
   #transfer: { readonly to: Progress; readonly since: number; sent: boolean } | undefined;
   #snapshots: SnapshotRequest[] = [];
   /**
-   * The log's last index is sampled once per election timeout, and these are the last two samples. A member
-   * whose log reaches the older sample counts as caught up.
+   * The log's last index, sampled once per election timeout. A follower counts as caught up if it has reached
+   * the older of the two samples.
    */
   #newerLogEnd: LogIndex;
   #olderLogEnd: LogIndex;
 
   /**
-   * Starts a term by appending a `noop`. The leader commits entries of earlier terms only together with one
-   * of its own term (see `advanceCommit`), and must not wait for a client to supply that (Raft §8).
+   * Starts the term with a `noop` entry. Entries of earlier terms can be committed only together with one of
+   * this term, and a client may not write for a long time (Raft §8).
    */
   constructor(config: RaftConfig, term: Term, log: RaftLog, reads: ReadRounds, patience: Patience) {
     this.#patience = patience;
@@ -89,7 +85,7 @@ export class Leadership {
     this.#olderLogEnd = this.#termStart;
   }
 
-  /** All other members, sorted. */
+  /** The progress of every other member, sorted by node id. */
   get followers(): readonly Progress[] {
     return this.#followers;
   }
@@ -100,9 +96,8 @@ export class Leadership {
   }
 
   /**
-   * Whether the follower is active and has actually answered. `isActive` alone is not enough: it is also true
-   * for an election timeout after an election, a wake-up of the group, or the last answer on a broken
-   * connection.
+   * Whether the follower has really answered recently. `isActive` is weaker: it assumes that followers are
+   * alive just after an election or an idle period, and it ignores broken connections.
    */
   #responds(follower: Progress): boolean {
     return follower.hasAnswered && this.isActive(follower);
@@ -154,11 +149,12 @@ export class Leadership {
   }
 
   /**
-   * Starts a membership change (`configuration.ts`). Only one change may be in progress, and a new leader
-   * first has to commit an entry of its own term: before that it can't know whether its predecessor's last
-   * change is committed (thesis §4.1 and its correction). A new voter must be a learner that has caught up,
-   * or the group might have no majority for a long time (§4.2.1). It must also have the entry that made it a
-   * learner, so a voter's log always names it as a member.
+   * Starts a membership change, or returns the reason why it cannot start. The main rules are:
+   *
+   * - Only one change may be in progress.
+   * - A new leader must first commit an entry of its own term. Until then it cannot know whether its
+   *   predecessor's last change is committed (thesis §4.1 and its correction).
+   * - A new voter must be a learner that has caught up, or commits could stall while it does (§4.2.1).
    */
   changeMembers(members: Members): LogIndex | MembershipRefusal {
     const { index, configuration } = this.#log.membership;
@@ -177,9 +173,8 @@ export class Leadership {
   }
 
   /**
-   * Whether a majority of `voters` responds, so that the change can be committed. A change that stays
-   * uncommitted would block all later ones. A leader that was just elected or woke up counts all followers as
-   * active, so this check also requires an actual answer.
+   * Whether a majority of `voters` has recently answered. Otherwise a change to these voters might never be
+   * committed, and would block all later changes.
    */
   #majorityResponds(voters: readonly NodeId[]): boolean {
     const heard = voters.filter((voter) => {
@@ -191,9 +186,9 @@ export class Leadership {
   }
 
   /**
-   * Whether `node` responds, has every entry that the leader had one to two election timeouts ago, and has
-   * the latest configuration. The follower may be in the state `probe`. A broken connection puts it there,
-   * and in an idle group no append would ever end that state.
+   * Whether `node` is up to date enough to become a voter. It must respond, have the latest configuration,
+   * and have every entry that the leader had one to two election timeouts ago. The state `replicate` is not
+   * required, because in an idle group a follower stays in `probe` after a reconnect.
    */
   isCaughtUp(node: NodeId): boolean {
     const follower = this.#find(node);
@@ -255,9 +250,9 @@ export class Leadership {
   }
 
   /**
-   * Whether a learner rejects entries that it has acknowledged before, because its replica was dropped and a
-   * new one created. The leader then forgets its progress. That is safe, because learners never count toward
-   * a commit. If the rejection was merely delayed, the next probe finds the match again.
+   * Whether a learner has lost its log, which shows when it rejects entries that it acknowledged earlier.
+   * That happens if its replica was deleted and created again. This method then resets the learner's
+   * progress, which is safe because learners never count toward a commit.
    */
   #hasLostLog(follower: Progress, { index }: AppendReply): boolean {
     if (index > follower.match || follower.state === "snapshot") return false;
@@ -298,30 +293,28 @@ export class Leadership {
   }
 
   /**
-   * Returns the read round (`reads.ts`) of a read that arrives at `now`. The read must wait until a majority
-   * confirms the round, because another node may have become the leader and committed newer writes without
-   * this node's knowledge (thesis §6.4). Reads between two Outputs share one round. If `byLease` is true and
-   * the leader holds a lease, the round is granted at once.
+   * Registers a read that arrives at `now`, and returns its round: the reads that one set of heartbeats
+   * confirms. The read must wait for a majority's replies, because a newer leader may have committed writes
+   * unknown to this node (thesis §6.4). With `byLease` and a valid lease, it need not wait.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
-    // A lease starts only after this leader has committed an entry of its own term, so its commit index
-    // includes everything that earlier leaders committed.
+    // The commit index is safe to read at: a leader gets a lease only after it has committed an entry of its
+    // own term, and with it all earlier entries.
     const round = this.#reads.grantNow(this.#log.commit);
     // Renew the lease before it expires, so that a steady stream of reads never has to wait for a majority.
     if (this.#lease.isHalfOver(now) && this.#reads.newestWaiting === 0) this.#reads.renew(now);
     return round;
   }
 
-  /** Whether the next `fill` will close a read round. */
+  /** Whether reads are waiting for the next heartbeats to be sent. */
   get hasOpenRead(): boolean {
     return this.#reads.isOpen;
   }
 
   /**
-   * Ends the lease after a suspension of the machine, during which the clock may have stood still. Read
-   * rounds that are still unconfirmed began before the suspension too. They may still grant their reads, but
-   * must not start a new lease.
+   * Ends the lease after the machine was suspended, because the clock that measures the lease may have stood
+   * still. Confirmations that were requested before the suspension must not start a new lease either.
    */
   endLease(): void {
     this.#lease.interrupt();
@@ -329,9 +322,9 @@ export class Leadership {
   }
 
   /**
-   * Commits what a majority has on disk. This node counts only up to where its own log is durable (thesis
-   * §10.2.1). An entry of an earlier term is never committed by counting, only by committing an entry of this
-   * term after it (Raft §5.4.2, figure 8).
+   * Commits the entries that a majority has on disk. The leader's own copy counts only once it is synced
+   * (thesis §10.2.1). Entries of earlier terms are committed only together with an entry of this term (Raft
+   * §5.4.2, figure 8).
    */
   advanceCommit(): void {
     let reached = Number.POSITIVE_INFINITY;
@@ -346,22 +339,22 @@ export class Leadership {
     const first = this.#log.commit < this.#termStart;
     this.#log.commitTo(logIndex(reached));
     for (const follower of this.#followers) follower.committed(this.#log.commit);
-    // No read is granted before the first commit of the term, so some may be waiting.
+    // Reads wait for the first commit of the term, so grant them now.
     if (first) this.#grantReads();
     this.#leaveJoint();
   }
 
   /**
-   * Completes a membership change by dropping the outgoing voters. The leader may do so once the joint
-   * configuration is committed, because from then on no leader can be elected without a majority of the new
-   * voters (thesis §4.3). Like every membership change, this waits for the first commit of the term.
+   * Completes a membership change by dropping the old voters, once the joint configuration is committed. From
+   * then on, no leader can be elected without a majority of the new voters (thesis §4.3). A new leader first
+   * waits until it has committed an entry of its own term.
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
     if (!isJoint(configuration) || this.#log.commit < Math.max(index, this.#termStart)) return;
     if (this.#config.mayLeaveJoint?.() === false) return;
     this.#reconfigure(withoutOutgoing(configuration));
-    // The new voters alone may have committed more than both sets together.
+    // Without the old voters, more entries may have a majority now.
     this.advanceCommit();
   }
 
@@ -373,7 +366,10 @@ export class Leadership {
     return this.#isTransferReady();
   }
 
-  /** Closes the open read round and sends what is due: appends, heartbeats, `timeoutNow`. */
+  /**
+   * Puts the leader's pending messages into `outbox`: appends, heartbeats and `timeoutNow`. The heartbeats
+   * also ask the followers to confirm the reads that have arrived since the last call.
+   */
   fill(outbox: Outbox): void {
     const closed = this.#reads.close(this.#log.commit);
     if (this.#mustWaitForSync()) return;
@@ -381,7 +377,7 @@ export class Leadership {
     // the entries.
     for (const follower of this.#followers) this.#sendAppends(follower, outbox);
     if (closed || this.#heartbeatDue) this.#sendHeartbeats(outbox);
-    // A single voter confirms its reads itself.
+    // If this node is the only voter, no heartbeat reply will come, so grant the reads now.
     if (closed) this.#grantReads();
     if (this.#isTransferReady()) {
       this.#sendTimeoutNow(this.#transfer!.to, outbox);
@@ -402,12 +398,11 @@ export class Leadership {
   }
 
   /**
-   * Tells the most up-to-date voter to campaign at once, when this leader steps down because it hears no
-   * majority. The network may be dropping only the messages to this node. In that case the followers have
-   * heard its heartbeats until now, and would otherwise wait a full election timeout.
+   * Called when this leader steps down because it hears no majority. Tells the most up-to-date voter to
+   * campaign at once. If the network drops only the messages to this node, the followers still hear its
+   * heartbeats, and would otherwise wait a full election timeout.
    *
-   * The leader sends nothing if messages have recently been late. The network may then just be slow, and the
-   * followers decide for themselves whether they need another leader.
+   * Does nothing if messages have recently been late, because the network may then just be slow.
    */
   transferUnheard(outbox: Outbox): void {
     if (this.#patience.hasLateMessages) return;
@@ -419,9 +414,8 @@ export class Leadership {
   }
 
   /**
-   * Whether a leader that elected itself alone must still hold back its messages. Only its own disk records
-   * its term, so learners must not hear of the term before the term's first entry is durable. Otherwise the
-   * node could crash, and lead the same term again with different entries.
+   * Whether the leader must send nothing yet. A sole voter becomes leader before its new term is durable. If
+   * it sent entries to learners and then crashed, it could lead the same term again with different entries.
    */
   #mustWaitForSync(): boolean {
     return this.#electedAlone && this.#log.persisted < this.#termStart;
@@ -436,8 +430,8 @@ export class Leadership {
   }
 
   #sendTimeoutNow(to: Progress, outbox: Outbox): void {
-    // The lease is no longer safe: this message may arrive at any later time, and voters grant its receiver
-    // their votes even while they hear from this leader.
+    // Give up the lease. `timeoutNow` starts an election in which the voters ignore their promise to this
+    // leader, and the message may arrive at any later time.
     this.#lease.giveUp();
     outbox.now({ kind: "timeoutNow", from: this.#config.id, to: to.node, term: this.#term });
   }
@@ -498,8 +492,8 @@ export class Leadership {
 
   /**
    * Whether the group can quiesce, that is, stop its heartbeats. Nothing may be in progress, and every member
-   * must respond and be up to date. Silent learners are exempt, because their nodes may be away for years
-   * (`docs/internals/decisions/learners.md`). A learner wakes the leader when it returns (`Election.tick`).
+   * must respond and be up to date. Learners that do not respond are ignored, because their nodes may be
+   * offline for years.
    */
   get canQuiesce(): boolean {
     const log = this.#log;
@@ -513,12 +507,11 @@ export class Leadership {
     return true;
   }
 
-  /** Whether the follower is a learner that does not respond. */
   #isSilentLearner(follower: Progress): boolean {
     return !this.isActive(follower) && !isVoter(this.#log.membership.configuration, follower.node);
   }
 
-  /** Sends heartbeats now, for a node that is too busy to tick and to take the next `Output`. */
+  /** Sends heartbeats in the middle of long work, so that the followers do not start an election. */
   keepAlive(outbox: Outbox): void {
     if (!this.#mustWaitForSync()) this.#sendHeartbeats(outbox);
   }
@@ -529,9 +522,8 @@ export class Leadership {
   }
 
   /**
-   * To be called when the group wakes up. The leader got no ticks while it was quiescent, so it can't tell
-   * how long ago it heard its followers. It must not quiesce again until they have answered. If no majority
-   * does within an election timeout, it steps down.
+   * Called when an idle group resumes its heartbeats. The leader got no ticks while idle, so it cannot tell
+   * whether its followers are still alive. Each must answer again before the group can go idle again.
    */
   woke(): void {
     for (const follower of this.#followers) follower.slept(this.isActive(follower), this.#now);
@@ -542,7 +534,7 @@ export class Leadership {
     this.#ticksSinceHeartbeat = 0;
     const readRound = this.#reads.newestWaiting;
     for (const follower of this.#followers) {
-      // Beyond `match`, a follower's entries may differ from the leader's: it must not commit them.
+      // Cap the commit index at `match`, because the follower's later entries may differ from the leader's.
       const commit = logIndex(Math.min(follower.match, this.#log.commit));
       follower.toldCommit(commit);
       outbox.now({
@@ -552,17 +544,17 @@ export class Leadership {
         term: this.#term,
         commit,
         readRound,
-        // A silent learner may lack entries, so it is not told to quiesce. If this heartbeat reaches it, its
-        // reply wakes the leader.
+        // A learner that has not been responding may lack entries, so do not tell it to go idle. If it is
+        // back, it then answers this heartbeat, which wakes the leader.
         quiesce: quiesce && !this.#isSilentLearner(follower),
       });
     }
   }
 
   /**
-   * Grants the read rounds that a majority has confirmed. Before the first commit of its term, the leader
-   * grants none, because its commit index may still lack entries that its predecessor has committed (Raft
-   * §8).
+   * Lets the reads proceed whose heartbeats a majority has answered. No read proceeds before the first commit
+   * of the term, because until then the commit index may lack entries that the previous leader committed
+   * (Raft §8).
    */
   #grantReads(): void {
     if (this.#log.commit < this.#termStart) return;

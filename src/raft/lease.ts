@@ -26,12 +26,14 @@ export class Lease {
   #end = Number.NEGATIVE_INFINITY;
   #over = false;
 
-  /** `length` is how long a lease lasts from the opening of its read round. 0 turns leases off. */
+  /** `length` is the duration of a lease. 0 turns leases off. */
   constructor(length: number) {
     this.#length = length;
   }
 
-  /** Extends the lease, because a majority has confirmed a read round that was opened at `openedAt`. */
+  /**
+   * Extends the lease, because a majority has answered heartbeats that were sent no earlier than `openedAt`.
+   */
   confirmed(openedAt: number): void {
     if (this.#length > 0 && openedAt + this.#length > this.#end) this.#end = openedAt + this.#length;
   }
@@ -41,12 +43,12 @@ export class Lease {
     return !this.#over && now < this.#end;
   }
 
-  /** Whether the lease should be renewed. */
+  /** Whether half of the lease has passed, so that it is time to renew it. */
   isHalfOver(now: number): boolean {
     return now >= this.#end - this.#length / 2;
   }
 
-  /** Ends the current lease. Rounds confirmed later start new ones. */
+  /** Ends the current lease. A later confirmation by a majority can start a new one. */
   interrupt(): void {
     this.#end = Number.NEGATIVE_INFINITY;
   }

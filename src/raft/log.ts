@@ -28,8 +28,8 @@ export class RaftLog {
   readonly #owner: LogReader;
   readonly #history: ConfigurationHistory;
   /**
-   * Normally `#owner`. While a snapshot waits in `#install`, this is an empty log that ends at the snapshot's
-   * index.
+   * The stored part of the log. While a received snapshot waits to be installed, the old entries are
+   * obsolete, and this is an empty log that ends at the snapshot's index.
    */
   #stored: LogReader;
   #install: Install | undefined;
@@ -41,13 +41,12 @@ export class RaftLog {
   #persisted: LogIndex;
   /** The last entry that this node knows to be committed. */
   #commit: LogIndex;
-  /** The last entry that an Output has handed to the owner to apply. */
+  /** The last entry that has been handed out to be applied. */
   #delivered: LogIndex;
 
   /**
-   * Everything in `stored` counts as durable. At least the entries up to `commit` are committed; those up to
-   * `applied` need not be handed out again. `membership` is the configuration as of `applied`, or as of the
-   * start of the log.
+   * All of `stored` must be durable. `commit` and `applied` are the last indexes known to be committed and
+   * applied. `membership` is the configuration at `applied`, or at the start of the log.
    */
   constructor(stored: LogReader, membership: Membership, commit: LogIndex, applied: LogIndex = INDEX_ZERO) {
     assert(
@@ -60,9 +59,8 @@ export class RaftLog {
     this.#last = stored.lastIndex;
     this.#lastTerm = stored.term(stored.lastIndex) ?? TERM_ZERO;
     this.#persisted = stored.lastIndex;
-    // Compacted entries were applied, and applied entries were committed. If the commit index lies beyond the
-    // log, a crash tore off the log's end. This node never acknowledged those entries, and the leader will
-    // send them again.
+    // The stored commit index can exceed the log if a crash lost the log's unsynced end, so cap it. This node
+    // never acknowledged the lost entries, and the leader will send them again.
     this.#delivered = logIndex(Math.max(stored.firstIndex - 1, applied));
     this.#commit = logIndex(Math.max(this.#delivered, Math.min(commit, stored.lastIndex)));
     this.#history.committed(this.#commit);
@@ -73,17 +71,15 @@ export class RaftLog {
     return this.#history.current;
   }
 
-  /** See `ConfigurationHistory.memberSince`. */
   memberSince(node: NodeId): LogIndex {
     return this.#history.memberSince(node);
   }
 
-  /** Whether `node` is a voter in the current configuration, or in one that a truncation could restore. */
+  /** Whether `node` is a voter in the last committed configuration, or in any later one. */
   isVoterOfAny(node: NodeId): boolean {
     return this.#history.isVoterOfAny(node);
   }
 
-  /** The first entry that was not compacted. */
   get firstIndex(): LogIndex {
     return this.#stored.firstIndex;
   }
@@ -96,7 +92,6 @@ export class RaftLog {
     return this.#lastTerm;
   }
 
-  /** Everything up to here is durable on this node. */
   get persisted(): LogIndex {
     return this.#persisted;
   }
@@ -156,17 +151,16 @@ export class RaftLog {
   }
 
   /**
-   * The follower's side of an append from the current leader (Raft §5.3, figure 2). Returns the last index up
-   * to which the logs now match, or `undefined` if `prevIndex` did not match. Entries are truncated only
-   * where one differs from the leader's: a late append that ends before this log removes nothing.
+   * Adds the entries of the leader's append to this follower's log (Raft §5.3). Returns the last index up to
+   * which the logs now match, or `undefined` if they differ at `prevIndex`. Only conflicting entries and
+   * their successors are removed, so a delayed append cannot shorten the log.
    */
   accept(request: AppendRequest): LogIndex | undefined {
     const { prevIndex, prevTerm, entries } = request;
-    // Committed entries always match the leader's log, whatever the request says (leader completeness, Raft
-    // §5.4).
+    // Committed entries always match the leader's (Raft §5.4), so only later ones need the check of the term.
     if (prevIndex >= this.#commit && this.term(prevIndex) !== prevTerm) return undefined;
     const end = indexPlus(prevIndex, entries.length);
-    // Skip the entries that this log has compacted, and then those that it already has.
+    // Skip the entries that this log has compacted or already has.
     let at = Math.max(0, this.#stored.firstIndex - 1 - prevIndex);
     while (at < entries.length && this.term(indexPlus(prevIndex, at + 1)) === entries[at]!.term) at++;
     if (at < entries.length) this.#replaceFrom(entries, at, indexPlus(prevIndex, at + 1));
@@ -177,11 +171,10 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last index up to `index` whose term is at most `maxTerm`, going back no further than
-   * `firstIndex - 1`. After a rejected append, leader and follower use it to skip whole terms in their search
-   * for the last matching entry (Raft §5.3, end). For example, if the other log has term 4 at index 9, none
-   * of its earlier entries has a higher term. So entries of term 5 or more up to index 9 in this log cannot
-   * match.
+   * Returns the last index up to `index` whose term is at most `maxTerm`, but at least `firstIndex - 1`.
+   *
+   * After a rejected append, this skips entries that cannot match the other node's log (Raft §5.3). For
+   * example, if the other log has term 4 at index 9, no entry of term 5 or more up to index 9 can match.
    */
   lastWithTermUpTo(index: LogIndex, maxTerm: Term): LogIndex {
     let at = logIndex(Math.min(index, this.#last));
@@ -205,9 +198,9 @@ export class RaftLog {
   }
 
   /**
-   * Replaces the log by a snapshot that is newer than the commit index and not part of this log. The snapshot
-   * counts as durable from now on, because the owner completes the `Install` before it carries out anything
-   * that follows.
+   * Discards the whole log, and continues after a snapshot from the leader. The snapshot must be newer than
+   * the commit index. It counts as durable at once, because the replica finishes installing it before it
+   * writes or sends anything else.
    */
   install({ index, lastTerm, membership }: ReceivedSnapshot): void {
     assert(
@@ -230,9 +223,7 @@ export class RaftLog {
     return this.#install !== undefined;
   }
 
-  /**
-   * Returns the snapshot that the core's owner must install before anything else. Each is returned only once.
-   */
+  /** Returns, once, the received snapshot that the replica must install before it does anything else. */
   takeInstall(): Install | undefined {
     const install = this.#install;
     this.#install = undefined;
@@ -240,14 +231,11 @@ export class RaftLog {
     return install;
   }
 
-  /**
-   * Records that the log is durable up to `index`. Ignores the report if the entry there has since been
-   * replaced, so that its term is not `entryTerm`.
-   */
+  /** Records that the log is durable up to the entry with this `index` and `entryTerm`. */
   persistedTo(index: LogIndex, entryTerm: Term): void {
     if (index <= this.#persisted) return;
-    // The owner can't have written an entry that is still in the tail or has another term. So this report
-    // concerns an entry that was truncated while the disk was busy.
+    // Ignore the report if a new leader has replaced the entry while the disk was writing it. The entry now
+    // at `index` then has another term, or is still in memory (in the tail).
     if (index >= this.#tailFirst() || this.term(index) !== entryTerm) return;
     this.#persisted = index;
   }
@@ -257,8 +245,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the new entries and forgets them. The core's owner must append them to the stored log, from which
-   * they are read from now on.
+   * Returns the new entries, and removes them from memory. The caller must append them to the stored log,
+   * because later reads look for them there.
    */
   takeTail(): readonly Entry[] {
     if (this.#tail.length === 0) return NOTHING;

@@ -1,11 +1,8 @@
-/**
- * This many late messages within `SPAN` show that the network is slow or loses packets. A single brief outage
- * causes only one or two.
- */
+/** The timeout is extended after this many late messages. A single brief outage causes only one or two. */
 const LATE_MIN = 3;
 /**
- * These three are in election timeouts. A message is late if it ends a silence of more than 0.5 and at most
- * `LATE_MAX`. `LATE_MIN` late messages within `SPAN` extend the timeout, and the extension lasts for `HOLD`.
+ * In election timeouts: the longest silence that counts as a late message rather than an outage (`LATE_MAX`),
+ * the window in which late messages are counted (`SPAN`), and how long an extension lasts (`HOLD`).
  */
 const LATE_MAX = 1.4;
 const SPAN = 6;
@@ -22,7 +19,7 @@ const HOLD = 20;
 export class Patience {
   readonly #electionTicks: number;
   #now = 0;
-  /** When the last late messages arrived, and how late, oldest first. */
+  /** The latest late messages, oldest first: the tick of arrival, and the ticks of silence before it. */
   #late: { readonly at: number; readonly gap: number }[] = [];
   #extended: number;
   #until = 0;
@@ -56,11 +53,11 @@ export class Patience {
     return this.#now < this.#until ? this.#extended : this.#electionTicks;
   }
 
-  /** A node was heard after `gap` ticks of silence. */
+  /** Records that a message has ended `gap` ticks of silence, and extends the timeout if many are late. */
   heardAfter(gap: number): void {
     const timeout = this.#electionTicks;
-    // A short silence is normal. One beyond `LATE_MAX` was a partition or a dead node, for which a longer
-    // timeout would only delay the next election.
+    // Ignore a short silence, which is normal. Also ignore a very long one: it comes from a partition or a
+    // dead node, where a longer timeout would only delay the next election.
     if (2 * gap <= timeout || gap > LATE_MAX * timeout) return;
     // Count at most one late message per election timeout, because several nodes are heard again at once when
     // a partition ends.

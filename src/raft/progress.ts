@@ -20,16 +20,14 @@ export type FlowLimits = Pick<RaftConfig, "appendBytesMax" | "inflightAppendsMax
 export class Progress {
   readonly node: NodeId;
   readonly #limits: FlowLimits;
-  /**
-   * The leader's tick count when it last heard this follower. It starts as the tick at which tracking began.
-   */
+  /** The tick at which the leader last heard this follower, or else began to track it. */
   heardAt: number;
   /**
-   * Whether the follower has answered since the latest of these events: the leader's election, a wake-up of
-   * the group, and a broken connection.
+   * Whether the follower has answered. An election, the end of an idle period or a broken connection resets
+   * it.
    */
   hasAnswered = false;
-  /** The newest read round (`reads.ts`) that the follower has confirmed. */
+  /** The highest `readRound` of a heartbeat that the follower has answered. Reads wait for such answers. */
   confirmedRound = 0;
 
   #state: ProgressState = "probe";
@@ -46,10 +44,10 @@ export class Progress {
   #toldCommit: LogIndex = INDEX_ZERO;
   /** Whether the follower has asked to be told as soon as the commit index advances. */
   #asksForCommit = false;
-  /** Since when the leader has waited for the answer to a probe, or for `match` to move. */
+  /** The tick since which the leader has been waiting for the follower to answer an append. */
   #waitingSince: number;
 
-  /** A follower about which nothing is known. `next` is the leader's guess: the end of its own log. */
+  /** `next` is the first entry to send: the leader guesses that the follower has all earlier ones. */
   constructor(node: NodeId, next: LogIndex, limits: FlowLimits, now: number) {
     this.node = node;
     this.#next = next;
@@ -58,15 +56,14 @@ export class Progress {
     this.#waitingSince = now;
   }
 
-  /** The follower answered a message. */
   heard(now: number): void {
     this.heardAt = now;
     this.hasAnswered = true;
   }
 
   /**
-   * Called when the group wakes up after it was quiescent (idle) for an unknown time. A follower that was
-   * active before gets a full election timeout to answer again.
+   * Called when an idle group resumes its heartbeats. If the follower was active before the pause, it gets a
+   * full election timeout to answer again.
    */
   slept(wasActive: boolean, now: number): void {
     this.hasAnswered = false;
@@ -77,12 +74,12 @@ export class Progress {
     return this.#state;
   }
 
-  /** Everything up to here matches the leader's log and is durable on the follower. */
+  /** The last index up to which the follower's log is durable and matches the leader's. */
   get match(): LogIndex {
     return this.#match;
   }
 
-  /** The first entry of the next append. */
+  /** The index of the next entry to send to the follower. */
   get next(): LogIndex {
     return this.#next;
   }
@@ -91,8 +88,8 @@ export class Progress {
   wantsAppend(lastIndex: LogIndex): boolean {
     if (this.#state === "snapshot") return false;
     if (this.#nudge) return true;
-    // Even without new entries, a probe is needed while it is unknown whether the follower has the entry
-    // before `next`.
+    // While the leader does not know whether the follower has the entry before `next`, it sends an append to
+    // find out, even if there are no new entries.
     if (this.#state === "probe") {
       return !this.#probeSent && (this.#next <= lastIndex || this.#match < this.#next - 1);
     }
@@ -101,8 +98,8 @@ export class Progress {
   }
 
   /**
-   * Handles a heartbeat reply that may be a request for the commit index (`RaftCore.askForCommit`). Does
-   * nothing if the follower was already told that all its entries are committed.
+   * Notes that the follower wants to hear of the next commit at once. It asks with a heartbeat reply. Does
+   * nothing if the follower already knows that all its entries are committed.
    */
   mayAskForCommit(commit: LogIndex): void {
     if (this.#match <= this.#toldCommit) return;
@@ -111,8 +108,8 @@ export class Progress {
   }
 
   /**
-   * Called when the commit index advances. If the follower has asked for the commit index, this schedules an
-   * empty append, so that it need not wait for new entries or a heartbeat.
+   * Called when the commit index advances. If the follower has asked to hear of that at once, this schedules
+   * an empty append to tell it.
    */
   committed(commit: LogIndex): void {
     if (this.#asksForCommit && this.#state === "replicate" && commit > this.#toldCommit) this.#nudge = true;
@@ -134,7 +131,6 @@ export class Progress {
     return nudge;
   }
 
-  /** The maximum number of bytes in the next append. */
   get appendBytesMax(): number {
     return Math.min(this.#limits.appendBytesMax, this.#limits.inflightBytesMax - this.#inflightBytes);
   }
@@ -160,22 +156,19 @@ export class Progress {
     return true;
   }
 
-  /** The log no longer has the next entry that this follower needs. */
+  /** Stops appends, because the next entry that the follower needs was compacted. */
   needsSnapshot(): void {
     this.#restart("snapshot", this.#next);
   }
 
-  /**
-   * Called when the follower is reported to have installed a snapshot up to `index`. The next probe confirms
-   * that.
-   */
+  /** Called when the follower has installed a snapshot up to `index`. Appends resume after that index. */
   gotSnapshot(index: LogIndex): void {
     if (this.#state === "snapshot") this.#restart("probe", logIndex(Math.max(this.#match, index) + 1));
   }
 
   /**
-   * Called when the transfer of a snapshot is reported as failed. The snapshot may have arrived anyway, so
-   * the leader probes at `first`, the start of its log, before it sends another.
+   * Called when sending a snapshot has failed. The follower may have received it nevertheless, so the leader
+   * first tries an append from `first`, the start of its log.
    */
   missedSnapshot(first: LogIndex, now: number): void {
     if (this.#state === "snapshot") this.waitAt(first, now);
@@ -201,7 +194,6 @@ export class Progress {
       this.#inflightBytes -= this.#inflight[arrived]!.bytes;
       arrived++;
     }
-    // Usually everything in flight is acknowledged at once.
     if (arrived === this.#inflight.length) this.#inflight.length = 0;
     else if (arrived > 0) this.#inflight.splice(0, arrived);
     this.#full = false;
@@ -231,9 +223,8 @@ export class Progress {
   }
 
   /**
-   * The follower answered a heartbeat, so a message sent now will probably arrive. Anything unanswered for
-   * `ticks` ticks may be lost: a probe is repeated, and an empty append finds out whether earlier ones
-   * arrived.
+   * Called when the follower answers a heartbeat. If an append has been unanswered for `ticks` ticks, it was
+   * probably lost. The leader then repeats its probe, or sends an empty append to find out what has arrived.
    */
   answeredHeartbeat(now: number, ticks: number): void {
     if (now - this.#waitingSince < ticks) return;
@@ -250,14 +241,14 @@ export class Progress {
     // Require a new answer. Otherwise the leader could quiesce (stop its heartbeats) now, and would never
     // notice that the follower is gone.
     this.hasAnswered = false;
-    // The sender of a snapshot resumes it when the connection is back, or reports its failure.
+    // Leave a snapshot transfer alone: it resumes after the reconnect, or ends in `missedSnapshot`.
     if (this.#state === "snapshot") return;
-    // In the state `probe`, keep `next`. Going back to `match + 1` could resend the whole log, because a new
-    // leader's `match` is 0.
+    // Keep `next` if the leader was still searching for the matching entry. `match` may be 0 then, and going
+    // back to it would resend the whole log.
     this.waitAt(this.#state === "probe" ? this.#next : indexPlus(this.#match, 1), now);
   }
 
-  /** Continues with a probe at `next`, but only after the follower answers a later heartbeat. */
+  /** Pauses appends until the follower answers a heartbeat. The first append after that starts at `next`. */
   waitAt(next: LogIndex, now: number): void {
     this.#restart("probe", next);
     this.#probeSent = true;

@@ -73,17 +73,15 @@ import type {
  */
 const COMMITTED_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * Raft need not store the commit index, but a stored one lets a restarted node apply its log before it hears
- * from a leader. Once the commit index is this far ahead of the stored one, it is written together with the
- * next entries.
+ * The commit index is saved together with new entries, once it has advanced by this many. Raft does not
+ * require that, but it lets a restarted node apply its log before it hears from a leader.
  */
 const COMMIT_LAG_MAX = 1024;
 const NO_DATA = new Uint8Array(0);
 
 /**
- * Creates a core from the state on disk: `log`, all of which counts as durable, and `hardState` (for a new
- * replica: term 0, no vote, commit 0). The core starts as a follower. It does not hand out the entries up to
- * `applied` again; by default, `Output.committed` starts at the log's first entry.
+ * Creates a Raft core as a follower, from the `log` and `hardState` on disk. A new replica passes term 0, no
+ * vote and commit 0. Entries up to `applied` are not handed out to be applied again.
  */
 export function createRaft(
   config: RaftConfig,
@@ -104,11 +102,11 @@ class Raft implements RaftCore {
   /** Set while this node leads. */
   #leadership: Leadership | undefined;
   #quiescent = false;
-  /** The last HardState that an Output carried. */
+  /** The term, vote and commit index that were last handed out to be written to disk. */
   #written: HardState;
   /**
-   * Whether leases are on and this node has no durable term yet. After a crash it would not know that a
-   * leader ever existed, and could vote while that leader still holds a lease (`lease.ts`).
+   * True while leases are on and this node has no term on its disk. If it crashed now, it would restart as if
+   * the group had never had a leader, and could vote while the leader still holds a lease.
    */
   #mayForgetTerms: boolean;
 
@@ -185,8 +183,8 @@ class Raft implements RaftCore {
   }
 
   /**
-   * Sends the leader an unsolicited heartbeat reply. This wakes a quiescent leader, which resumes its
-   * heartbeats. The leader also takes the reply as a request for the commit index.
+   * Sends the leader a heartbeat reply, although no heartbeat has arrived. An idle leader then resumes its
+   * heartbeats, and a leader that commits more entries tells this follower at once.
    */
   #replyToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
@@ -220,9 +218,8 @@ class Raft implements RaftCore {
     if (message.to !== this.#config.id || message.from === this.#config.id) return;
     if (isAnswer(message) && !isMember(this.membership.configuration, message.from)) return;
     this.#wakeSelf();
-    // A request of an older term is answered with the current one, and a newer term makes this node a
-    // follower (Raft §5.1). Vote requests and pre-votes are the exceptions: they must not always raise the
-    // term.
+    // Answer a request of an older term with the current term. Adopt a newer term (Raft §5.1), except in the
+    // two cases below.
     if (message.term < this.term) this.#answerOld(message);
     else if (message.kind === "vote") this.#election.onVoteRequest(message);
     else if (message.kind === "voteReply" && message.preVote && message.granted) {
@@ -241,7 +238,6 @@ class Raft implements RaftCore {
     return this.#election.hasFormerLog;
   }
 
-  /** Handles a message of this node's own term. */
   #stepInTerm(message: Exclude<RaftMessage, VoteRequest>): void {
     switch (message.kind) {
       case "voteReply":
@@ -300,7 +296,7 @@ class Raft implements RaftCore {
   readIndex(now = 0, byLease = false): number | undefined {
     if (this.#leadership === undefined) return undefined;
     const round = this.#leadership.readIndex(now, byLease);
-    // A read that a lease grants at once needs no messages: a quiescent group stays quiescent.
+    // Wake an idle group only if the followers must confirm the read. A read under a lease needs no messages.
     if (this.#leadership.hasOpenRead) this.#wakeSelf();
     return round;
   }
@@ -329,8 +325,7 @@ class Raft implements RaftCore {
 
   continueAlone(index: LogIndex): void {
     this.#wakeSelf();
-    // Begin a new term, so that none of the following entries has the same index and term as an entry of the
-    // lost leader.
+    // Begin a new term, so that the entries below cannot be mistaken for the lost leader's at the same index.
     this.#election.becomeFollower(nextTerm(this.term));
     this.#updateRole();
     while (this.#log.lastIndex < index) this.#log.append(this.term, "noop", NO_DATA);
@@ -347,8 +342,8 @@ class Raft implements RaftCore {
   }
 
   unreachable(node: NodeId): void {
-    // On a quiescent follower, `wake` also sends a message that wakes the leader, if it is alive. Otherwise
-    // the awakened followers would get no heartbeats, and would replace a healthy leader.
+    // In an idle group, a follower that wakes up expects heartbeats again. So `wake` also wakes the leader,
+    // or the follower would time out and replace a healthy leader.
     this.wake();
     this.#leadership?.onUnreachable(node);
     this.#election.onUnreachable(node);
@@ -371,8 +366,8 @@ class Raft implements RaftCore {
     if (term > this.term) this.#election.becomeFollower(term);
     this.#updateRole();
     this.#election.onLeaderHeard(from);
-    // If the log already has the snapshot's last entry, it has all earlier ones too, so the node keeps its
-    // log (Raft §7).
+    // Install the snapshot only if this log lacks its last entry. Otherwise the log already has everything
+    // that the snapshot covers (Raft §7).
     if (index > this.#log.commit && this.#log.term(index) !== lastTerm) this.#log.install(snapshot);
     else this.#log.commitTo(index);
     this.#answerAppend(from, true, index, index);
@@ -399,8 +394,7 @@ class Raft implements RaftCore {
   }
 
   takeOutput(): Output {
-    // The leader builds its appends first, because they read their entries from the tail, which `takeTail`
-    // empties.
+    // Build the leader's appends first, while the new entries are still in memory. `takeTail` removes them.
     this.#leadership?.fill(this.#outbox);
     const hardState = this.#takeHardState();
     const committed = this.#log.takeCommitted(COMMITTED_BYTES_MAX);
@@ -474,10 +468,7 @@ class Raft implements RaftCore {
     this.#answerAppend(request.from, false, request.prevIndex, hintIndex);
   }
 
-  /**
-   * The reply waits for the sync: the leader counts it toward a majority, so the entries must survive a crash
-   * of this node.
-   */
+  /** Replies to an append once the log is synced, because the leader counts the reply toward a commit. */
   #answerAppend(to: NodeId, accepted: boolean, index: LogIndex, hintIndex: LogIndex): void {
     this.#outbox.afterSync({
       kind: "appendReply",
@@ -493,8 +484,8 @@ class Raft implements RaftCore {
 
   #onHeartbeat(heartbeat: Heartbeat): void {
     if (heartbeat.commit > this.#log.lastIndex && heartbeat.commit <= (this.#config.floor?.index ?? 0)) {
-      // An earlier replica on this node acknowledged these entries, and was then dropped with its log. The
-      // rejection tells the leader that this replica has a new, shorter log.
+      // The leader believes that this node has entries that it lacks: they were deleted with an earlier
+      // replica of the group. Send a rejection, so that the leader sends them again.
       this.#answerAppend(heartbeat.from, false, heartbeat.commit, this.#log.lastIndex);
       return;
     }
@@ -505,13 +496,11 @@ class Raft implements RaftCore {
   }
 
   /**
-   * A reply to a heartbeat says that this node follows no newer leader. A crash can't make that untrue,
-   * because a vote for a newer leader is durable before it is sent. So the reply doesn't wait for the disk,
-   * and neither do the reads that it confirms.
+   * Replies to a heartbeat, normally without waiting for the disk. The reply only confirms that this node
+   * knows no newer term, and a crash cannot make that untrue.
    *
-   * With leases, the reply also promises not to vote for an election timeout. A restarted node keeps that
-   * promise only if it finds a term on its disk, so a node that has not stored one yet replies after the
-   * sync.
+   * With leases, the reply is also a promise not to vote for an election timeout. A restarted node keeps the
+   * promise only if it finds a term on its disk. So a node without a stored term replies after the sync.
    */
   #answerHeartbeat(heartbeat: Heartbeat, readRound: number): void {
     const reply: HeartbeatReply = {

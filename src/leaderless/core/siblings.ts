@@ -32,7 +32,7 @@ export function putSibling(record: SiblingsRecord, context: VersionVector, writt
   };
 }
 
-/** Returns the record without the values that `context` covers. Concurrently written values stay. */
+/** Deletes the values that the client has seen, according to its `context`. All other values stay. */
 export function deleteSiblings(
   record: SiblingsRecord,
   context: VersionVector,

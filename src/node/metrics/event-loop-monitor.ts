@@ -1,8 +1,6 @@
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
 
-/**
- * Measures the delay of the event loop from the node's ticks, so that an idle node needs no further timer.
- */
+/** Measures the delay of the event loop as the lateness of each tick, which needs no timer of its own. */
 export class EventLoopMonitor {
   readonly delays = new DurationHistogram();
   readonly #tickMs: number;
