@@ -51,7 +51,7 @@ export class ReadRounds {
     this.#newest++;
   }
 
-  /** A new round that is granted at once, because a lease holds (`lease.ts`). No round may be open. */
+  /** Grants a read without heartbeats, because the leader holds a lease. No round may be open. */
   grantNow(index: LogIndex): number {
     assert(!this.#open, "raft reads: a lease granted a read while a round was open");
     const round = ++this.#newest;
@@ -82,8 +82,8 @@ export class ReadRounds {
   }
 
   /**
-   * Grants the rounds up to `confirmed`. `termStart` is the first entry of the leader's term, which is
-   * committed. Returns when the newest of these rounds was opened, or `undefined` if there was none.
+   * Grants the rounds up to number `confirmed`. Returns the time at which the newest of them was opened, if
+   * any. `termStart` is the index of the first entry of the leader's term, which must be committed.
    */
   grant(confirmed: number, termStart: LogIndex): number | undefined {
     let count = 0;

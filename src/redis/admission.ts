@@ -46,7 +46,6 @@ function featureOfOptions({ featureFor }: Command["row"], args: Arguments): Feat
 
 export interface MissingPermission {
   readonly reason: "command" | "key" | "keyspace" | "channel";
-  /** The name of the command, key, keyspace or channel. */
   readonly object: string;
 }
 

@@ -43,7 +43,6 @@ export function parseCount(bytes: Uint8Array): number | undefined {
   return value === undefined ? undefined : Number(value);
 }
 
-/** Throws `CommandError` if an argument is not an integer. */
 export function integer(argument: Uint8Array): number {
   const value = parseCount(argument);
   if (value === undefined) throw new CommandError(NOT_AN_INTEGER);

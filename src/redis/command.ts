@@ -17,7 +17,6 @@ import type { Reply } from "./reply.ts";
 import type { Translate } from "./translation.ts";
 import { quotedArgument } from "./without-secrets.ts";
 
-/** A row of the command table. */
 export interface CommandRow {
   /** In lower case. */
   readonly name: string;
@@ -27,7 +26,7 @@ export interface CommandRow {
   readonly revealsAllKeyspaces?: true;
   /** The number of arguments, including the command's name. `-n` means at least n. */
   readonly arity: number;
-  /** `write` and `readonly` also decide what the command has to wait for; see `Access`. */
+  /** The flags `write` and `readonly` also decide which earlier commands this command waits for. */
   readonly flags: readonly CommandFlag[];
   /** The positions of the keys among the arguments. Omitted for a command without keys. */
   readonly keys?: readonly KeySpec[];
@@ -44,7 +43,7 @@ export interface CommandRow {
   /** The command waits for all earlier writes of its connection, whatever their keys. */
   readonly followsWrites?: true;
   /**
-   * The command has the flag `write`, but with some arguments it only reads, or reads and then sends a write.
+   * The command has the flag `write`, but also reads keys, as COPY does. So it waits for earlier writes too.
    */
   readonly alsoReads?: true;
   /**
@@ -53,7 +52,7 @@ export interface CommandRow {
    */
   readonly group?: string;
   /**
-   * ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`.
+   * The ACL categories. Omit `read`, `write`, `fast` and `slow`, which are derived from `flags`.
    * `command-table.ts` supplies the default.
    */
   readonly categories?: readonly CommandCategory[];
@@ -70,25 +69,22 @@ export interface CommandRow {
   /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
   /**
-   * Translates the command to native requests, which also work in leaderless keyspaces and across groups. If
-   * the row has `execute` too, `translate` is used only for keyspaces that hold nothing but strings.
+   * Translates the command to requests of the binary protocol, which also work in leaderless keyspaces and
+   * across groups. If `execute` is set too, `translate` is used only in keyspaces that hold only strings.
    */
   readonly translate?: Translate;
-  /** Replaces `translate` when the command has options that native requests cannot express. */
+  /** An alternative to `translate` for options that the binary protocol lacks, such as IFEQ of SET. */
   readonly variant?: Variant;
-  /**
-   * Whether the command may block with these arguments. Only for a `blocking` command that does not always
-   * block, such as XREAD.
-   */
+  /** For a command that blocks only with some arguments, such as XREAD with BLOCK: whether `args` do. */
   readonly mayBlock?: (args: Arguments) => boolean;
   /**
-   * For a command that names many elements of one collection, returns the index of the first element and the
-   * number of arguments per element. HSET returns `[2, 2]`. See `prefetchElements`.
+   * Locates the elements among the arguments, so that their pages can be fetched from the disk together.
+   * `HSET key f v f v` returns `[2, 2]`: the first element is at index 2, and each has 2 arguments.
    */
   readonly elements?: (args: Arguments) => readonly [first: number, width: number];
   /** The command counts as a use of its keys for eviction, although it reads no value. */
   readonly touchesKeys?: true;
-  /** See `Command.isDivisible`. `translate` implies it. */
+  /** The command may be split into one command per shard, as MGET may. `translate` implies this. */
   readonly isDivisible?: true;
   /** Inside a MULTI block, the command runs at once instead of being queued. */
   readonly runsInTransaction?: true;
@@ -183,13 +179,14 @@ export const CATEGORIES = [
 export type CommandCategory = (typeof CATEGORIES)[number];
 
 /**
- * What a command does to data, which decides what earlier commands of its connection it waits for. Redis
- * handles the commands of a connection one by one, and clients rely on it: a GET after a SET of the same key
- * returns the new value. In Flotilla, several commands are in flight at once. So a read waits for writes of
- * its keys, and a write for reads of its keys. `updateKeys` may do either and waits for both. `readAll` may
- * read any key, and `none` touches no data. `afterWrites` waits for all earlier writes, as PUBLISH must,
- * since its message may announce them. A `barrier` waits for all earlier commands, and all later ones wait
- * for it.
+ * Decides which earlier commands of its connection a command waits for. Several commands are in flight at
+ * once, but as in Redis, a GET after a SET of the same key must return the new value.
+ *
+ * - `none` touches no data.
+ * - `readKeys` waits for writes of its keys, and `readAll` for writes of any key.
+ * - `writeKeys` waits for reads of its keys, and `updateKeys` for both reads and writes of them.
+ * - `afterWrites` waits for all writes, as PUBLISH must, because its message may announce them.
+ * - `barrier` waits for all earlier commands, and all later ones wait for it.
  *
  * The connection's `Scheduler` decides whether two writes of one key may be in flight together.
  */
@@ -213,13 +210,12 @@ export interface Command {
   readonly arity: number;
   readonly access: Access;
   readonly categories: readonly CommandCategory[];
-  /** The permission that each key specification needs. */
   readonly usedKeys: readonly { readonly spec: KeySpec; readonly use: KeyUse }[];
   /** Whether the command can have more than one key. If not, its only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
   /**
-   * Whether the command may be divided by shard outside of MULTI and scripts, as MGET may. A divisible
-   * command does not pin a group.
+   * Whether the command may be split into one command per shard, as MGET may outside of MULTI and scripts.
+   * Its keys need not stay in one group, so it does not prevent automatic splits of the group.
    */
   readonly isDivisible: boolean;
   readonly isRead: boolean;
@@ -228,9 +224,8 @@ export interface Command {
   /** Whether the command runs a script, which may use keys that it does not declare. */
   readonly isScript: boolean;
   readonly isBlocking: boolean;
-  /** Whether the command can execute on a transaction. */
+  /** Whether the row has `execute` or `translate`, which a command needs to run in MULTI or a script. */
   readonly isTransactional: boolean;
-  /** Whether a script may call the command. */
   readonly isScriptable: boolean;
   /** Whether the command has the flag `denyoom`, so a full keyspace refuses it. */
   readonly mayAddData: boolean;
@@ -238,7 +233,7 @@ export interface Command {
   readonly translate: Translate | undefined;
   /** The subcommands, by name in upper case. */
   readonly subcommands: ReadonlyMap<string, this>;
-  /** The command that runs instead of this one if the arguments match the row's `variant`. */
+  /** The implementation that replaces this one for certain options, such as SET with IFEQ. */
   readonly variant: this | undefined;
 }
 
@@ -275,17 +270,13 @@ export function defineCommand(row: Command["row"], name: string): Omit<Command, 
   };
 }
 
-/** All keys among the arguments. */
 export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[] {
   const keys: Uint8Array[] = [];
   for (const spec of row.keys ?? []) findKeys(spec, args, keys);
   return keys;
 }
 
-/**
- * Whether the command replaces or deletes the keys of `spec`, or only asks about them, without reading their
- * values.
- */
+/** Whether the command does not need the old values of the keys of `spec`, as with DEL or a plain SET. */
 export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args: Arguments): boolean {
   const use = row.keyUse?.(args) ?? useOf(spec);
   if (use === "read" || use === "both") return false;

@@ -22,28 +22,30 @@ export interface KeySpec {
    */
   readonly limit?: number;
   /**
-   * Returns the index of a key that only the command's options can reveal, if there is one. If `locate` is
-   * set, `findKeys` ignores the other fields.
+   * Finds a key that is the value of an option, as in `GEORADIUS ... STORE key`. Returns its index, or
+   * `undefined` if the option is absent. If `locate` is set, `findKeys` ignores the other fields.
    */
   readonly locate?: (args: Arguments) => number | undefined;
-  /** `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
+  /**
+   * Redis' flags for the keys. The first is `RO` (read), `RW` (read and write), `OW` (overwrite) or `RM`
+   * (remove). `access`, `update`, `insert` and `delete` decide which permission a user needs.
+   */
   readonly flags: readonly string[];
 }
 
-/** A step without keys belongs to the shard of the empty key. */
+/** A step without keys is routed as if its key were the empty string. */
 export const NO_KEY = new Uint8Array(0);
 
-/** One key at `index`. */
 export function keyAt(index: number, ...flags: readonly string[]): KeySpec {
   return { first: index, last: 0, step: 1, flags };
 }
 
-/** A key at every `step`th argument. */
+/** Describes keys from `index` to the last argument, `step` apart. MSET has `index` 1 and `step` 2. */
 export function keysFrom(index: number, step: number, ...flags: readonly string[]): KeySpec {
   return { first: index, last: -1, step, flags };
 }
 
-/** The number of keys at `index`, followed by the keys. */
+/** Describes keys that follow their count, as in `EVAL script 2 a b`. The count is at `index`. */
 export function keysCountedAt(index: number, ...flags: readonly string[]): KeySpec {
   return { first: index, last: "counted", step: 1, flags };
 }

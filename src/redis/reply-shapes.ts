@@ -21,11 +21,11 @@ export const SHAPE = {
   /** boolean → the type name "string" or "none". */
   type: 5,
   /**
-   * Like `value`, but for a write such as GETSET, which cannot be repeated if the value does not fit into the
-   * output.
+   * Like `value`, but marks a write such as GETSET. If its reply does not fit into the connection's output
+   * buffer, the command must not be run again later, as a GET may be.
    */
   oldValue: 6,
-  /** integer in milliseconds → seconds, rounded; a negative number is unchanged. */
+  /** integer in milliseconds → rounded seconds. The -1 and -2 of TTL stay unchanged. */
   seconds: 7,
 } as const;
 export type Shape = (typeof SHAPE)[keyof typeof SHAPE];

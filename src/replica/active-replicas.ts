@@ -8,14 +8,13 @@ import type { Replica } from "./replica.ts";
  */
 export class ActiveReplicas implements Iterable<Replica> {
   readonly #active = new Set<Replica>();
-  /** Replicas at rest, by the leader that they rely on. */
+  /** The replicas of quiescent groups, by the node that leads the group. */
   readonly #resting = new Map<NodeId, Set<Replica>>();
 
   [Symbol.iterator](): Iterator<Replica> {
     return this.#active[Symbol.iterator]();
   }
 
-  /** The replicas at rest, by leader. */
   get resting(): Iterable<readonly [leader: NodeId, replicas: ReadonlySet<Replica>]> {
     return this.#resting;
   }

@@ -21,7 +21,7 @@ export class AppliedState {
   #logTimeMs: number;
   #replicatedIndex: LogIndex;
   #membership: Membership;
-  /** The last entry of the last installed snapshot. */
+  /** The index and term at which the last installed snapshot ended. */
   #base: GroupMeta["base"];
 
   /** Restores the state machine from `meta`, the group's metadata as stored in the engine. */
@@ -35,7 +35,6 @@ export class AppliedState {
     if (meta.dump !== null) deps.machine.restore(meta.dump);
   }
 
-  /** The index of the last applied entry. */
   get index(): LogIndex {
     return this.#index;
   }
@@ -85,7 +84,7 @@ export class AppliedState {
     proposal?.respond(nowMs);
   }
 
-  /** Takes over the state of a snapshot, whose data is in the engine already. */
+  /** Adopts the state of a received snapshot. The snapshot's data must already be in the engine. */
   install(head: SnapshotHead): void {
     this.#index = head.index;
     this.#logTimeMs = Math.max(this.#logTimeMs, head.logTimeMs);
@@ -95,7 +94,6 @@ export class AppliedState {
     this.#deps.machine.restore(head.dump);
   }
 
-  /** The head of a snapshot of this state. `term` is the term of the last applied entry. */
   snapshotHead(term: Term): SnapshotHead {
     return {
       index: this.#index,

@@ -11,7 +11,6 @@ import { ON_DISK } from "./disk/parked.ts";
 import { LOCKED, type LockTable } from "./locks/lock-table.ts";
 import { MARK_KEY, MARK_KEYSPACE } from "./state/import-mark.ts";
 
-/** How the cluster maps keys to shards. */
 export interface KeyLayout {
   readonly shards: number;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
@@ -22,16 +21,16 @@ export interface KeyLayout {
 
 interface Group {
   readonly shards: ShardRange;
-  /** Set for the coordinator, whose shards are those of all groups. */
+  /** Set if this is not a real group, but the coordinator's view of all shards of the cluster. */
   readonly spansGroups?: true;
   readonly disk?: DiskReads | undefined;
-  /** See `GroupData.onMiss`. */
+  /** While this is set, a lookup that needs the disk throws the result of `missed` instead of waiting. */
   onMiss?: { missed(): Error } | undefined;
 }
 
 /**
- * The response to a request that a split has overtaken. The code is UNAVAILABLE because released clients
- * retry that with the same stamp, and would not retry a new code.
+ * The response if a split has moved the shard since the request was routed. The code is UNAVAILABLE because
+ * released clients retry that code safely, and would not retry an unknown one.
  */
 export const SHARD_MOVED = errorResponse(
   "UNAVAILABLE",
@@ -52,13 +51,13 @@ const SEVERAL_SHARDS = errorResponse(
  */
 const OBSTACLES_MAX = 100;
 /**
- * After a script has caught this many cache misses as errors, its reads wait for the disk. Otherwise a script
- * that repeats a command until it succeeds would never end.
+ * After this many cache misses in one step, lookups wait for the disk instead of throwing. Otherwise a script
+ * that catches the error and retries the command would never end.
  */
 const MISSES_MAX = 1024;
 const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 
-/** Decides which shards and keys the transactions of a group may use. See `ShardScope`. */
+/** Decides which shards and keys the transactions of a group may use. */
 export class GroupScope implements ShardScope {
   home: ShardId;
   /** Whether the transaction has done something that would need the coordinator after a split. */
@@ -74,10 +73,7 @@ export class GroupScope implements ShardScope {
   #locks: LockTable | undefined;
   #obstacle: ErrorResponse | undefined;
   #obstacles = 0;
-  /**
-   * The shard of every key, if the cluster has one shard, the keyspace is colocated, or `begin` got no
-   * layout.
-   */
+  /** Set if all keys of the transaction are known to be in this shard, so that no key needs hashing. */
   #onlyShard: ShardId | undefined;
   #stepShard: ShardId | undefined;
   /** The last key of `shardOf`, cached because a command asks for the shard of one key several times. */
@@ -90,7 +86,7 @@ export class GroupScope implements ShardScope {
     this.#lastShard = this.home;
   }
 
-  /** Starts a transaction. Without `layout`, the router has verified that the request uses only `home`. */
+  /** Starts a transaction. Omit `layout` only if all keys of the request are known to be in shard `home`. */
   begin(home: ShardId, keyspace: KeyspaceId | undefined, layout: KeyLayout | undefined): void {
     this.home = home;
     this.needsPin = false;
@@ -151,7 +147,7 @@ export class GroupScope implements ShardScope {
     if (this.mayMiss) this.#group.onMiss = allows ? this : undefined;
   }
 
-  /** See `GroupData.onMiss`. */
+  /** Records that a lookup needs the disk, and returns the error that the lookup throws. */
   missed(): Error {
     this.#obstacle ??= ON_DISK;
     this.hasMissed = true;
@@ -186,14 +182,16 @@ export class GroupScope implements ShardScope {
     return shard;
   }
 
-  /** Like `useKey`, for all keys of a shard. */
+  /** Returns `shard`. Throws `DataError` if the current step cannot use all keys of the shard. */
   useShard(shard: ShardId): ShardId {
     this.use(shard);
     if (this.#locks?.hasAnyKey(shard, this.#keyspace)) throw this.#meet(LOCKED);
     return shard;
   }
 
-  /** Like `useKey`, for the import mark of a shard. */
+  /**
+   * Returns `shard`. Throws `DataError` if the step cannot use the key that marks an import into the shard.
+   */
   useMark(shard: ShardId): ShardId {
     if (!this.#layout?.hasCoordinator())
       throw new DataError(

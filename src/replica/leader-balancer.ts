@@ -24,21 +24,18 @@ export class LeaderBalancer {
   readonly #preference: LeaderPreference;
   readonly #connectedSinceMs = new Map<NodeId, number>();
   readonly #declining = new Set<NodeId>();
-  /**
-   * The new replicas that have not yet had their one chance to campaign early, with the time of their start.
-   */
+  /** The new replicas that `toCampaign` has not decided on yet, with the time at which each was added. */
   readonly #young = new Map<Replica, number>();
   /** The groups whose leadership an operator has moved to this node, and the time until which it stays. */
   readonly #held = new Map<Replica, number>();
 
-  /** `settleMs`: the preferred member campaigns this long after a majority of its group was connected. */
+  /** In a new group, the preferred voter campaigns once a majority has been connected for `settleMs`. */
   constructor(self: NodeId, settleMs: number, preference: LeaderPreference) {
     this.#self = self;
     this.#preference = preference;
     this.#settleMs = settleMs;
   }
 
-  /** The other nodes that decline to lead. */
   get declining(): ReadonlySet<NodeId> {
     return this.#declining;
   }
@@ -63,7 +60,6 @@ export class LeaderBalancer {
       if (this.#preferred(replica) === node) this.#held.delete(replica);
   }
 
-  /** Records whether `node` declines to lead. */
   heardWhetherDeclines(node: NodeId, declines: boolean): void {
     if (declines) this.#declining.add(node);
     else if (this.#declining.size > 0) this.#declining.delete(node);
@@ -78,8 +74,8 @@ export class LeaderBalancer {
   }
 
   /**
-   * New groups that should campaign now: those that prefer this node and have found no leader. Each is
-   * returned once.
+   * Returns the new replicas that should start an election now, because their group has no leader and prefers
+   * this node. Each replica is returned only once.
    */
   toCampaign(nowMs: number): readonly Replica[] {
     if (this.#young.size === 0) return [];
@@ -112,9 +108,8 @@ export class LeaderBalancer {
   }
 
   /**
-   * Returns a member that can take over the leadership at once, or `undefined` if there is none or this node
-   * does not lead. The choice is deterministic, because a member that an earlier call chose may already be
-   * campaigning.
+   * Returns a member that can take over the leadership at once, if this node leads and there is one. Repeated
+   * calls choose the same member, because the one chosen earlier may already be campaigning.
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;
@@ -122,9 +117,7 @@ export class LeaderBalancer {
     return able[replica.group % able.length];
   }
 
-  /**
-   * The time from which on a majority of the group, this node included, has been connected for `settleMs`.
-   */
+  /** Returns when a new replica may campaign: `settleMs` after a majority of its group was connected. */
   #dueMs(replica: Replica, addedMs: number): number {
     const { voters } = replica.members;
     if (voters.length <= 1) return addedMs;

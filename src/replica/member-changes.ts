@@ -42,7 +42,7 @@ export class MemberChanges {
     const isReached =
       sameNodes(members.voters, desired.voters) && sameNodes(members.learners, desired.learners);
     if (isReached && !isJoint(members)) return false;
-    // The next step waits for responses from the members, which a quiescent group does not send.
+    // A membership change needs responses from the members, and a quiescent group exchanges no messages.
     this.#core.wake();
     // The core leaves a joint configuration by itself (Raft §6).
     if (isJoint(members)) return true;
@@ -54,8 +54,8 @@ export class MemberChanges {
   }
 
   /**
-   * On a leader, returns the members if they are applied and no change is in progress. The result must be
-   * final, because the cluster deletes the group's replicas on all other nodes.
+   * On a leader, returns the members if no membership change is in progress or unapplied. The cluster deletes
+   * the group's replicas on all other nodes, so the result must never be a change that could be undone.
    */
   committed(appliedIndex: LogIndex): CommittedMembers | undefined {
     const { role, term, commitIndex, membership } = this.#core;
@@ -67,9 +67,9 @@ export class MemberChanges {
   }
 
   /**
-   * Given reported members that exclude this node, returns whether the removal is final. A later membership
-   * change in this replica's log may have added the node again. In that case the removal is final only if the
-   * later change can never commit: it is uncommitted, and from an older term than the report.
+   * Whether this node is removed for good, given a report of committed members that exclude it. This
+   * replica's log may hold a later change that adds the node again. Then the removal is final only if that
+   * change can never commit, because it is uncommitted and from an older term than the report.
    */
   isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
     const { index } = this.#core.membership;
@@ -79,9 +79,9 @@ export class MemberChanges {
   }
 
   /**
-   * A leader that will lose its vote transfers leadership to a remaining voter, because only that voter can
-   * tell whether it reaches a majority without this node. If no voter takes over in time, this node changes
-   * the members itself.
+   * If the new `voters` exclude this leader, transfers leadership to one of them and returns `true`. The new
+   * leader then makes the change, because only it can tell whether it reaches a majority without this node.
+   * Returns `false` if no voter takes over in time, and this node makes the change itself.
    */
   #yieldsTo(voters: readonly NodeId[], declining: ReadonlySet<NodeId> | undefined): boolean {
     const to = voters.includes(this.#deps.self)

@@ -22,8 +22,8 @@ import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-condi
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
 /**
- * SET with a condition on the value, such as IFEQ. It runs as a step, because no native request combines such
- * a condition with SET's other options. An older leader replies with a syntax error.
+ * SET with a condition on the value, such as IFEQ. It executes on a transaction, because no request of the
+ * binary protocol combines such a condition with SET's other options.
  */
 const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
 
@@ -222,7 +222,7 @@ function setIf(transaction: Transaction, args: Arguments, reply: Reply, { node }
   const options = parseSetOptions(args, node.clock);
   if ("error" in options) throw new CommandError(options.error);
   const { condition, returnsOld } = options;
-  // The put fails without a comparison if NX meets a key of any type.
+  // With NX, SET does nothing if the key exists. Skip the comparison, which throws if the key is no string.
   const failsAnyway = condition === "ifAbsent" && transaction.get(args[1]!) !== undefined;
   const valueCondition = failsAnyway ? undefined : options.valueCondition;
   const old = valueCondition && getString(transaction, args[1]!);

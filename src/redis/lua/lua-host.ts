@@ -25,7 +25,6 @@ export class LuaHost {
     this.#create = () => work.exempt(() => new LuaInterpreter(work, random, limits));
   }
 
-  /** See `LuaInterpreter.run`. */
   run(run: ScriptRun, writer: RespWriter): void {
     this.#use((interpreter) => interpreter.run(run, writer));
   }
@@ -35,8 +34,8 @@ export class LuaHost {
   }
 
   /**
-   * See `LuaInterpreter.endTentativeCalls`. The call has no time limit, so call it outside of
-   * `WorkMeter.measure`.
+   * Keeps or undoes the changes that functions have made to the variables of their libraries. Returns whether
+   * it has undone any. Call it outside of `WorkMeter.measure`, because it must have no time limit.
    */
   endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;

@@ -40,10 +40,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   findCommand(name: Uint8Array): Command | undefined;
   /** Shows a command that a script has called to the clients in MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;
-  /** Whether any client of this node is in MONITOR. */
   isMonitored(): boolean;
   receiversOf(message: PublishedMessage): number;
-  /** Returns the reply of INFO for the given sections. */
   info(sections: Arguments): string;
   /**
    * Converts an exception to a response. An unexpected exception is logged, or thrown again if the node must

@@ -52,13 +52,13 @@ const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 const MESSAGE_HEADER_BYTES = 20;
 const STAR = 0x2a;
 /**
- * A MULTI block continues after a command has missed a page, so that the pages of all its commands are
- * fetched together. The block stops at this number of misses.
+ * A MULTI block continues after a command has found its data missing from memory, so that the data of all its
+ * commands is fetched from the disk together. The block stops after this many misses.
  */
 const MULTI_MISSES_MAX = 128;
 /**
- * Each command of a transaction adds this much to the transaction's limit of CPU time, so that a long
- * transaction of ordinary commands completes.
+ * Each command of a MULTI block raises the block's CPU time limit by this much, so that a long block of
+ * ordinary commands completes.
  */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
@@ -124,7 +124,7 @@ export class Execution implements Environment, ScriptCaller {
     this.messages.length = this.#savedMessages;
   }
 
-  /** Rolls back a step that has thrown an exception, and drops the state that the step has left here. */
+  /** Undoes a step that has thrown an exception. */
   abortStep(): void {
     this.paused = undefined;
     this.endStep();
@@ -144,8 +144,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Executes a command of the request, and writes its reply or its error to `output`. `command` is the result
-   * of `find(args)`. With `pauseBytes`, a read pauses at the end of its slice; see `sliceOf`.
+   * Executes a command of the request, and writes its reply or its error to `output`. If `pauseBytes` is set,
+   * a long read pauses after about that many bytes of reply, or at the end of its time slice.
    */
   run(
     command: Command | undefined,
@@ -181,9 +181,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Must be called after each step, however the step ends. If the step belongs to an import and one of its
-   * commands has failed, returns the error, and the caller must roll the step back. The commands after the
-   * failed one have still run, so that the coordinator learns which data they need.
+   * Must be called after each step, however the step ends. If a command of an import has failed, returns its
+   * error, and the caller must roll the step back.
    */
   endStep(): string | undefined {
     if (this.#import === undefined) return undefined;
@@ -247,10 +246,9 @@ export class Execution implements Environment, ScriptCaller {
     const { scope } = this.#transaction;
     let { discardRisk } = this;
     if (functionName !== undefined && scope.mayMiss) {
-      // A function may change the variables of its library, so it can run again only if they were copied
-      // first, which is expensive. Therefore a function usually waits for the disk instead of running again
-      // after a miss. But if lookups have missed lately, its declared keys are fetched first, and it may run
-      // again.
+      // A function may change the variables of its library. To run it again after a cache miss, the variables
+      // must be saved first, which is expensive. So a function normally waits for the disk instead. Only if
+      // misses are likely (`isCold`) are its declared keys fetched first, and its variables saved.
       if (scope.isCold) for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";
@@ -284,9 +282,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern must not pause if it could
-   * meet a lock or a key of another group. After such an obstacle the command starts again, which is
-   * impossible once a part of its reply was sent.
+   * Whether a read may pause and send its reply in parts. SORT_RO with a `*` pattern finds its keys as it
+   * runs, so it may meet a locked key or a key of another group, and then has to start again. That is
+   * impossible once a part of the reply was sent, so it pauses only if it can meet no such key.
    */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
@@ -298,9 +296,8 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Checks a command's arguments and permissions, and executes it. If the command fails, returns the error,
-   * and the caller discards what the command has written to
-   * `reply`.
+   * Checks a command's arguments and permissions, and executes it. Returns the error if the command fails.
+   * The caller must then discard what the command has written to `reply`.
    */
   #dispatch(
     command: Command,
@@ -309,7 +306,8 @@ export class Execution implements Environment, ScriptCaller {
     nesting: Nesting | undefined,
     allowsOom = false,
   ): string | undefined {
-    // Charge for the arguments, so that the meter times a command with very many of them from its start.
+    // The meter starts its clock only after some work was charged. Charge for the arguments now, so that a
+    // command with very many arguments is timed from its start.
     this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
@@ -346,8 +344,8 @@ export class Execution implements Environment, ScriptCaller {
     const { execute, translate } = command;
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
-        // A key of another shard must fail the command before its first write. Outside of scripts,
-        // `enterStep` has checked the keys.
+        // Check all keys first, so that a key that the script may not use fails the command before it has
+        // written anything. For a command outside of a script, `enterStep` has done this.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
       if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
@@ -361,8 +359,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
-      // A miss may interrupt a write halfway. The step will be discarded, but roll back now, so that the
-      // step's later commands do not see a half-written collection.
+      // A lookup that needs the disk throws, possibly in the middle of a write. The later commands of a MULTI
+      // block or script still run, so roll back now, or they would see a half-written collection.
       if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
@@ -400,19 +398,18 @@ export class Execution implements Environment, ScriptCaller {
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
     const { replyBytesMax } = this.node;
-    // A query without a cursor cannot send its reply in parts.
+    // A reply can be sent in parts only if the sender has asked for that by passing a cursor.
     const mustFit = this.#input.request.kind === "query" && this.#input.pipeline.cursor === undefined;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
       const isSkipped =
         series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
       if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
-      // After TOO_LARGE, the client's node reads the keys of an MGET one by one, and writes the reply as
-      // fast as the client reads it.
+      // The client's node handles this error by reading the keys of the MGET one by one.
       if (mustFit && nesting === undefined && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
-      // A scan reads a whole page of keys without charging the work meter, so check the limit here.
+      // Scans do not charge the work meter, which would check the CPU time limit. So check the limit here.
       if (request.kind === "scan") this.work.check();
     }
     if (typeof series.reply === "function") series.reply(reply);
@@ -455,7 +452,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 }
 
-/** As in Redis, PUBLISH counts as a write. */
+/** PUBLISH (`afterWrites`) counts as a write, as it does in Redis. */
 function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";
 }

@@ -66,15 +66,15 @@ const PIPELINE_MS_MAX = 5;
  */
 const COORDINATED_PIPELINE_MS_MAX = 50;
 /**
- * The log stores the replies of a call. So a read in a call may have a reply of at most this size, or else it
- * needs its own request.
+ * A read inside a write request may have a reply of at most this size, because the log stores the replies of
+ * write requests. A read with a longer reply is sent again in its own request.
  */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
 /**
- * Ends a pipeline before a step that needs another request. The sender sees this error only for the first
- * step, whose keys a split has moved.
+ * Ends a pipeline early, so that the sender sends the remaining steps again. The sender sees this error only
+ * if no step has run, which happens when a split has moved the keys of the first step.
  */
 const SEND_AGAIN = errorResponse(
   "CROSS_SHARD",
@@ -83,7 +83,6 @@ const SEND_AGAIN = errorResponse(
 
 /** The state of one request while its steps run. */
 interface PipelineRun extends ExecutionInput {
-  /** Set in a trial run of the coordinator. */
   readonly trial: Trial | undefined;
   /** The command of each step. It is `undefined` for a MULTI block and for an unknown command. */
   readonly commands: readonly (Command | undefined)[];
@@ -96,7 +95,7 @@ interface PipelineRun extends ExecutionInput {
   partBytes: number | undefined;
   /** The memory that the paused read holds. */
   heldBytes: number;
-  /** See `Outcome.abort`. */
+  /** The reason why the last aborted step was rolled back. */
   abort: ErrorResponse | undefined;
 }
 
@@ -105,8 +104,8 @@ export class RedisRunner implements CommandRunner {
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
   /**
-   * What the current step will report to statistics, MONITOR and the like. If a step may meet an obstacle and
-   * run again, its reports are held back here, so that the step is counted only once.
+   * The current step's pending calls to statistics, MONITOR and the like. They are delayed until the step has
+   * finished, so that a step that is rolled back and runs again is counted only once.
    */
   readonly #reports: (() => void)[] = [];
   /**
@@ -149,8 +148,8 @@ export class RedisRunner implements CommandRunner {
         this.#execute(request, pipeline, transaction, work, trial),
       );
     }
-    // If a step has ended the pipeline without a reply, undo its changes to Lua variables. If the coordinator
-    // may discard this trial run, it decides later.
+    // A step that was rolled back to run again may have changed Lua variables, so undo those changes. If this
+    // is a trial run that may be discarded, the coordinator decides later whether to undo them.
     const lua = this.#lua;
     if (lua?.hasTentativeCalls && trial?.isInDoubt()) trial.undoLater(() => lua.endTentativeCalls(true));
     else lua?.endTentativeCalls(trial === undefined);
@@ -227,8 +226,8 @@ export class RedisRunner implements CommandRunner {
     const blocked = pipeline.ticket && this.#block(execution, run, pipeline.ticket);
     const hasFailed = this.#writer.errors > errors;
     const part = request.kind === "query" ? this.#pause(execution, run, hasFailed) : undefined;
-    // The result of a trial run names no log record, because the records of the participants also hold the
-    // writes of other clients.
+    // `record` tells CLIENT TRACKING which key events this call has caused. A trial run omits it, because the
+    // coordinator logs the writes of several clients in one record.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
@@ -236,17 +235,15 @@ export class RedisRunner implements CommandRunner {
   readonly #commandOfStep = (step: Step): Command | undefined =>
     isMultiBlock(step) ? undefined : commandOf(this.#node, step);
 
-  /**
-   * The Lua host outlives the request, so it draws its random numbers from whichever `#random` is current.
-   */
+  /** The Lua host outlives the request, so it gets a wrapper that always uses the current `#random`. */
   #createLua(work: WorkMeter): LuaHost {
     const random: Random = { below: (bound) => this.#random.below(bound), float: () => this.#random.float() };
     return new LuaHost(work, random, this.#node.scriptLimits);
   }
 
   /**
-   * Takes over what an earlier request of the same command has left here: the waiter of a blocking command,
-   * or a paused read. It also decides whether a read may pause.
+   * Picks up a command that was sent before: removes the waiter of a blocking command, or loads the state of
+   * a paused read. Also decides whether a read may pause in this request.
    */
   #resume(execution: Execution, run: PipelineRun): void {
     const { ticket, cursor } = run.pipeline;
@@ -291,7 +288,8 @@ export class RedisRunner implements CommandRunner {
     const { scope } = transaction;
     const isFirst = run.replies.length === 0;
     const command = run.commands[run.replies.length];
-    // The log stores the replies of a call, so a long read that follows other steps needs its own request.
+    // The replies of a write request are stored in the log. To keep the log small, a read with a long reply
+    // ends the pipeline, and is sent again in its own request.
     const mustBeShort = !isFirst && run.request.kind === "call";
     const pauseBytes = mustBeShort ? LOGGED_READ_BYTES_MAX : run.partBytes;
     this.#reply.reset();
@@ -309,8 +307,9 @@ export class RedisRunner implements CommandRunner {
     } catch (error) {
       run.abort = this.#node.failureResponse(error);
       execution.abortStep();
-      // The sender may have chosen the coordinator only to keep the order of its commands. So refuse the step
-      // instead of failing it: the step's own group has higher limits.
+      // The step may fit the higher limits of its own group: a step is sometimes sent to the coordinator only
+      // to stay in order with earlier steps. So return the error to the sender, which can route the step
+      // again.
       const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
       if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
       this.#reply.reset();
@@ -346,8 +345,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Makes the reports of a finished step, and keeps its changes to Lua variables. A trial run may still be
-   * discarded, so it passes the reports to the coordinator instead.
+   * Reports a finished step to statistics and MONITOR, and keeps its changes to Lua variables. A trial run
+   * may still be discarded, so it leaves both to the coordinator.
    */
   #finishStep(trial: Trial | undefined, command: Command | undefined): void {
     if (trial === undefined) this.#lua!.endTentativeCalls(false);
@@ -358,8 +357,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Returns the dependencies for the steps. Reports are deferred only if a step may report something and then
-   * run again, so the most frequent requests avoid that cost.
+   * Returns the dependencies for executing the steps. If a step may be rolled back and run again, their calls
+   * to statistics and MONITOR are collected in `#reports`. Most requests avoid that cost.
    */
   #nodeFor({ pipeline: { steps, isRepeat }, transaction, trial, commands }: PipelineRun): RunnerDependencies {
     const { scope } = transaction;
@@ -370,8 +369,8 @@ export class RedisRunner implements CommandRunner {
       return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
     }
     if ((!scope.mayMeetObstacle && !scope.mayMiss) || !mayReportEarly(steps, commands)) return node;
-    // Called when the deferred reports take too much memory. If nothing else can make the step run again, the
-    // step waits for the disk from now on, so that its reports can be made at once.
+    // Called when `#reports` takes too much memory. Returns whether the reports may be made now, which
+    // requires that the step never runs again. To ensure that, its lookups wait for the disk from now on.
     const isFinal = (): boolean => {
       if (scope.misses > 0) this.#reports.length = 0;
       if (scope.mayMeetObstacle || scope.misses > 0) return false;
@@ -382,8 +381,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Registers a blocking command that has found nothing as a waiter, and returns what its sender must know.
-   * In a trial run, the waits go to the coordinator, which registers them at the leaders of the keys.
+   * Registers a waiter for a blocking command that has found nothing, such as BLPOP on an empty list. In a
+   * trial run, the coordinator registers the waiters instead, at the leaders of the keys.
    */
   #block({ wait, user }: Execution, run: PipelineRun, sent: Ticket): Blocked | undefined {
     const { pipeline, transaction, trial } = run;
@@ -405,8 +404,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Stores a read that has paused, and returns which part of its reply this request has produced. Returns
-   * `undefined` if the reply is not in parts, or is an error, which replaces the earlier parts.
+   * Saves a read that has paused, so that the next request can continue it. Returns which part of the reply
+   * this request carries, or `undefined` if it carries a whole reply or an error.
    */
   #pause({ paused, user }: Execution, run: PipelineRun, hasFailed: boolean): Part | undefined {
     const { resumed, heldBytes } = run;
@@ -441,8 +440,8 @@ export class RedisRunner implements CommandRunner {
 }
 
 /**
- * Whether a step may report something before it meets an obstacle. A single command meets its obstacles
- * first, unless it is a script or reads several keys from the disk.
+ * Whether a step may report to statistics or MONITOR, and then be rolled back to run again. That can happen
+ * to a MULTI block, a script or a read of several keys. Other commands stop before they report anything.
  */
 function mayReportEarly(steps: readonly Step[], commands: PipelineRun["commands"]): boolean {
   for (let i = 0; i < steps.length; i++) {

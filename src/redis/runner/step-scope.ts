@@ -8,11 +8,10 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
 type Keys = readonly Uint8Array[];
 
 /**
- * Confines `scope` to the shards that a step may use, before the step writes anything.
+ * Checks, before a step writes anything, that this group can execute it. `keys` are all keys of the step.
  *
- * Returns `false` if the sender must route or divide the step again, because a split has moved its keys to
- * another group. Throws `DataError` if a key is locked (BLOCKED), or if no single group can execute the step
- * (CROSS_SHARD). `keys` is the result of `keysOfStep`. A MULTI block has no `command`.
+ * Returns `false` if a split has moved the keys, so that the sender must route the step again. Throws
+ * `DataError` if a key is locked (BLOCKED), or if no single group can execute the step (CROSS_SHARD).
  */
 export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, command?: Command): boolean {
   if (command?.isDivisible) {

@@ -53,10 +53,10 @@ interface WaitedKey {
   readonly queues: Map<string, Waiter[]>;
 }
 
-/** A woken consumer has this long to repeat its command, before the next consumer is woken. */
+/** If a woken client has not repeated its command after this long, the next client in line is woken. */
 const LATE_AFTER_MS = 100;
 const WAKE_AGAIN_MS = 200;
-/** A waiter is removed this long after its command should have timed out or been sent again. */
+/** If a client never returns, its waiter is removed this long after the client was due. */
 const GRACE_MS = 5_000;
 
 export class Waiters {
@@ -64,8 +64,8 @@ export class Waiters {
   readonly #byId = new Map<string, Waiter>();
   readonly #byKey = new Map<string, WaitedKey>();
   /**
-   * The keys of the consumer whose command is being repeated. If that command leaves elements in them, the
-   * next consumers are woken.
+   * The keys of a woken client that is now repeating its command, such as BLPOP. If the command leaves
+   * elements in these keys, `executed` wakes the next clients in line.
    */
   #released: WaitedKey[] = [];
   #lastOrder = 0;
@@ -76,8 +76,8 @@ export class Waiters {
   }
 
   /**
-   * Returns the position in the order of arrival for a command that blocks at the log time `nowMs`. A
-   * repeated command keeps the position in its ticket, even at another leader.
+   * Returns a blocking command's place in line: a number that grows with the log time `nowMs`. A command that
+   * is sent again carries its number in `ticket`, and so keeps its place even if the leader changes.
    */
   orderOf(ticket: Ticket, nowMs: number): number {
     this.#lastOrder = Math.max(this.#lastOrder + 1, nowMs * 1000);
@@ -90,8 +90,8 @@ export class Waiters {
   }
 
   /**
-   * Updates the waiter on one key of a command that the coordinator has run: removes the earlier waiter, and
-   * adds a new one if the command still blocks.
+   * Handles a blocking command that the coordinator has run, for one of its keys: removes the command's old
+   * waiter on that key, and adds a new one if the command still blocks.
    */
   follow({ user, ticket, keyspace, key, wait }: KeyWait): void {
     const id = `${idOf(user, ticket)} ${nameOf(keyspace, key)}`;
@@ -134,8 +134,8 @@ export class Waiters {
   }
 
   /**
-   * Removes the client's earlier waiter, if any. Must be called before the client's blocking command is
-   * executed.
+   * Removes the waiter of a client that has sent its blocking command again. Call this before executing the
+   * command.
    */
   returned(user: string | undefined, ticket: Ticket, transaction: Transaction): void {
     const waiter = this.#byId.get(idOf(user, ticket));

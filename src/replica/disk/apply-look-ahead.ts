@@ -22,7 +22,7 @@ export class ApplyLookAhead {
   #aheadIndex = 0;
   #commands: readonly LogCommand[] | undefined;
 
-  /** `wake` is called when the entry that waits may be ready. */
+  /** `wake` is called when a fetch has ended, and `isReady` should be called again. */
   constructor(data: GroupData, reader: EntryReader, wake: () => void) {
     this.#data = data;
     this.#reader = reader;
@@ -41,9 +41,9 @@ export class ApplyLookAhead {
     const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // If this node proposed the entry, it has just read the values, so they are cached. The exception is a
-    // page that it keeps in decoded form: the stored page may have left the caches, so check if reads have
-    // missed lately (`isCold`).
+    // If this node proposed the entry, it has just read the values, so they are normally in memory. But it
+    // may have read a page from its cache of decoded pages, while applying needs the stored page. So the
+    // leader prefetches too if reads have lately needed the disk (`isCold`).
     if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {
@@ -61,17 +61,14 @@ export class ApplyLookAhead {
     return false;
   }
 
-  /** The commands of the entry that `isReady` has accepted, so that they are decoded only once. */
+  /** Returns the commands that `isReady` has decoded, so that the caller need not decode the entry again. */
   takeCommands(): readonly LogCommand[] | undefined {
     const commands = this.#commands;
     this.#commands = undefined;
     return commands;
   }
 
-  /**
-   * Returns `undefined` if the entry has no commands or is malformed. Applying a malformed entry reports the
-   * error.
-   */
+  /** Returns `undefined` if the entry has no commands or is malformed. Applying it will report the damage. */
   #decode(entry: Entry): readonly LogCommand[] | undefined {
     if (entry.kind !== "commands") return undefined;
     const reader = this.#reader;

@@ -27,10 +27,9 @@ const [ANY_KEY, ALL_KEYS] = [" any", " all"];
  */
 export class ParkedWrites<Queued extends Write> {
   bytes = 0;
-  /** The number of writes that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
+  /** The number of parked writes that count toward the write queue's length limit. */
   limitedCount = 0;
   readonly #parked: Parked<Queued>;
-  /** The parked writes of each key. `namesOf` builds the keys of this map. */
   readonly #byKey = new Map<string, Waits>();
 
   constructor(wake: () => void) {
@@ -68,7 +67,6 @@ export class ParkedWrites<Queued extends Write> {
     return this.#forget(this.#parked.takeReady());
   }
 
-  /** See `Parked.takeOlder`. */
   takeOlder(startedBeforeMs: number): readonly Queued[] {
     return this.#forget(this.#parked.takeOlder(startedBeforeMs));
   }
@@ -87,8 +85,8 @@ export class ParkedWrites<Queued extends Write> {
 }
 
 /**
- * Returns the keys of `#byKey` for a write, each prefixed with the keyspace. A `clear` has only the pseudo
- * key `ofClear`. Any other write has its own keys and the pseudo key `withKeys`.
+ * Returns the names under which `#byKey` lists a write, each prefixed with the keyspace. A `clear` has the
+ * one name `ofClear`. Any other write has one name for each of its keys, plus the name `withKeys`.
  */
 function namesOf(request: GroupWrite, withKeys: string, ofClear: string): readonly string[] {
   const keys = nativeKeysOf(request).map((key) => `:${nameOfBytes(key)}`);

@@ -14,8 +14,8 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import { DiskWait } from "../../storage/table/disk-wait.ts";
 
 /**
- * The obstacle of a request that needs data from the disk. A client gets it only if the request times out
- * while it is parked.
+ * Returned instead of a response if a request needs data from the disk. The replica then parks the request,
+ * so a client sees this error only after a timeout.
  */
 export const ON_DISK = errorResponse(
   "UNAVAILABLE",
@@ -29,8 +29,8 @@ export const ON_DISK = errorResponse(
 export const MISSED_RUNS_MAX = 16;
 
 /**
- * Returns the new number of missed runs once `wait` is over. After a failed fetch it returns the maximum, so
- * that the next run reads synchronously.
+ * Counts one more run that missed the cache. If the fetch has failed, returns the maximum instead, so that
+ * the next run reads from the disk synchronously.
  */
 export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
   return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
@@ -54,13 +54,12 @@ export class Parked<Request extends ParkedRequest> {
   count = 0;
   readonly #wake: () => void;
   /**
-   * The requests of each wait. The first one needs the data; the others are parked only so that they do not
-   * overtake it.
+   * The requests, grouped by what they wait for. The first request of a group needs the data. The others are
+   * parked only so that they do not overtake it.
    */
   readonly #waiting = new Map<Wait, Request[]>();
   #over: Wait[] = [];
 
-  /** `wake` is called when a request becomes ready. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
@@ -91,7 +90,7 @@ export class Parked<Request extends ParkedRequest> {
     });
   }
 
-  /** Takes the requests that arrived before `startedBeforeMs`, and those that are held back behind them. */
+  /** Removes and returns the requests that arrived before `startedBeforeMs`, and any queued behind them. */
   takeOlder(startedBeforeMs: number): readonly Request[] {
     if (this.count === 0) return NONE;
     const taken: Request[][] = [];

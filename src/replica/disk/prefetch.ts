@@ -1,4 +1,4 @@
-/** Starts the fetches of data that work will read. The caller gets them from `DiskReads.takeWait`. */
+/** Starts reading from the disk the data that a request or an entry will need, without waiting for it. */
 import { isKeyNeed, type Need } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -21,8 +21,8 @@ const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
 /**
- * Calls `read` for the items. A lookup that misses the cache starts a fetch instead of waiting for the disk.
- * `read` returns the value that it found, whose size counts towards `FOUND_BYTES_MAX`.
+ * Calls `read` for the items, so that each lookup that misses the cache starts a background fetch. `read`
+ * returns the value that it found, so that `prefetch` can stop after `FOUND_BYTES_MAX` bytes.
  */
 export function prefetch<Item>(
   data: GroupData,
@@ -71,7 +71,6 @@ export function prefetchKeys(
   });
 }
 
-/** Prefetches the keys and pages that the coordinator asks for. */
 export function prefetchNeeds(data: GroupData, overlay: Overlay, needs: readonly Need[]): void {
   prefetch(data, needs, (need) => {
     const { shard, keyspace } = need;

@@ -11,7 +11,7 @@ export class PrefetchingWork {
   #wait: DiskWait | undefined;
   #missedRuns = 0;
 
-  /** `wake` is called when a wait is over. */
+  /** `wake` is called when the data has been fetched. */
   constructor(disk: DiskReads | undefined, wake: () => void) {
     this.#disk = disk;
     this.#wake = wake;
@@ -22,7 +22,8 @@ export class PrefetchingWork {
   }
 
   /**
-   * Calls `prefetch`, and returns whether the work may start. If not, call again once `isWaiting` is false.
+   * Calls `prefetch`, and returns whether the work may start. If the result is `false`, data is still being
+   * fetched: call `mayStart` again once `isWaiting` is false.
    */
   mayStart(prefetch: () => void): boolean {
     this.#missedRuns = this.#wait === undefined ? 0 : missedRunsAfter(this.#wait, this.#missedRuns);

@@ -35,7 +35,7 @@ export interface ChangeFeedDependencies {
   readonly logStore: Pick<LogStore, "group">;
   readonly history: () => string;
   readonly sizes: FeedSizes;
-  /** The time since a leader was last known to have applied all committed entries. Infinite on a follower. */
+  /** How far the data of a leader may be out of date. Infinite on a follower. */
   readonly ageMs: (replica: Replica) => number;
   readonly authorize: (request: Changes) => ErrorResponse | undefined;
 }
@@ -46,8 +46,8 @@ export interface ChangeFeedDependencies {
  */
 const WAIT_MS_MAX = 2500;
 /**
- * The minimum wait. All waiting requests of a group are answered at the earliest of their deadlines, so one
- * client must not be able to choose a very short wait.
+ * A lower limit on the wait that a client may ask for. When one waiting request times out, all those of its
+ * group are answered, so a very short wait would make all other watchers poll as often.
  */
 const WAIT_MS_MIN = 100;
 /** A leader that has not heard from a majority for this long may have been replaced. */
@@ -63,7 +63,7 @@ const NOT_CURRENT = errorResponse(
 export class ChangeFeed {
   readonly #deps: ChangeFeedDependencies;
   readonly #pages: LogPages;
-  /** By the first shard of the group. */
+  /** The requests that wait for changes, by the first shard of their group. */
   readonly #waiting = new Map<ShardId, WaitingReads>();
   /** The reads that are ready for a page of changes, in the order in which they are served. */
   readonly #ready = new Set<FeedRead>();
@@ -81,10 +81,7 @@ export class ChangeFeed {
     this.#enqueue({ request, sink, requestId, replica, from: request.from, waitMs });
   }
 
-  /**
-   * To be called with each committed record of the group that begins with `first`, while its entry is
-   * applied.
-   */
+  /** Call this for each record while it is applied. `first` is the first shard of the record's group. */
   applying(first: ShardId, mutations: readonly Mutation[]): void {
     if (this.#waiting.size > 0) this.#waiting.get(first)?.applying(mutations);
   }
@@ -124,8 +121,7 @@ export class ChangeFeed {
   };
 
   /**
-   * Responds to the read, or makes it wait for changes. Returns the work done, in the unit of
-   * `COST_PER_TURN`.
+   * Responds to the read, or makes it wait for changes. Returns the cost, which limits the work of a turn.
    */
   #serve(read: FeedRead): number {
     const { request, replica, from } = read;
@@ -171,7 +167,7 @@ export class ChangeFeed {
     if (request.filters === undefined && !request.knowsBatches && replica.machine?.hadStrictBatch)
       return OLD_BACKUP_PROGRAM;
     const log = this.#deps.logStore.group(replica.group);
-    // The log of a removed replica is empty.
+    // `lastIndex` is below `appliedIndex` if the replica was removed from this node, which empties its log.
     if (from.index > replica.appliedIndex + 1 || log.lastIndex < replica.appliedIndex) return NOT_CURRENT;
     if (from.index >= log.firstIndex) return undefined;
     return errorResponse(
@@ -189,8 +185,8 @@ export class ChangeFeed {
       this.#waiting.set(first, waiting);
     }
     waiting.add(read, this.#deps.clock.nowMs());
-    // In a group that takes part in transactions across groups, only a new entry advances the time up to
-    // which the feed is complete (`#nextTimeMs`). So propose an empty entry for a waiting backup.
+    // A backup (a request without filters) waits until the feed is complete up to some time. In a group that
+    // the coordinator has used, only a new entry advances that time, so propose an empty entry.
     const { replica, request } = read;
     if (
       request.filters === undefined &&
@@ -201,27 +197,27 @@ export class ChangeFeed {
   }
 
   /**
-   * Returns the earliest time that a change after `page` can have. A change that belongs to a transaction
-   * across groups has the time of the commit, which is earlier than the time of its entry. But the commit is
-   * never earlier than the transaction's first lock, nor than the previous commit that this group applied.
+   * Returns a lower bound on the time of all changes after `page`. A transaction across groups is dated by
+   * its commit at the coordinator, which comes before its entry in this log. But that commit is never earlier
+   * than the transaction's first lock, nor than the previous commit that this group applied.
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
     const { locks, machine, logTimeMs } = replica;
     const locksChangedMs = machine?.locks.changedMs;
     const isAtEnd = page.next.index > replica.appliedIndex;
-    // Fall back to the last commit time if it is unknown which locks were held at the end of the page. That
-    // is the case if the locks have changed since, or if a split has moved some of the shards.
+    // The bound below depends on the locks that were held at the end of the page. They are unknown if the
+    // locks have changed since or a split has moved shards, so use the time of the last commit then.
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
     const timeMs = Math.min(
       isAtEnd ? logTimeMs : page.timeMs,
       locks.held?.sinceMs ?? Number.POSITIVE_INFINITY,
     );
-    // An idle leader may report the current time, although the next leader's clock may be behind. That error
-    // only misdates a write within one group, but it could put the parts of a transaction across groups on
-    // both sides of the reported time. So a group that has ever heard from a coordinator reports only its log
-    // time.
+    // An idle leader may report its clock instead of the log time. If the next leader's clock is behind, a
+    // later write may get an earlier time. That is tolerable within one group, but a backup could then
+    // include only half of a transaction across groups. So a group that the coordinator has used never does
+    // this.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
     return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
   }

@@ -23,8 +23,8 @@ export type EffectsReader = (
 const NO_KEY = new Uint8Array(0);
 
 /**
- * Turns committed effects into keyspace events. It also passes each mutation to `ExpiringKeys`, which tracks
- * the deadlines of legacy keys in order to send their `expired` events.
+ * Turns committed mutations into Redis keyspace events. It also passes them to `ExpiringKeys`, which sends
+ * the `expired` events of keys that were written before feature level 3.
  */
 export function keyEventReader(
   observer: KeyObserver,
@@ -50,8 +50,8 @@ export function keyEventReader(
       } else if (mutation.kind === "clear")
         events.push({ shard, keyspace, key: NO_KEY, name: FLUSH_EVENT, revision, isOwn });
     }
-    // Subscribers use the revision to drop the duplicates that other replicas report. A legacy record has no
-    // revision, so only the node that proposed it reports its events.
+    // Every replica reports these events, and subscribers drop the duplicates by revision. A record from
+    // before feature level 3 has no revision (0), so only the node that proposed it reports its events.
     if (revision === 0 ? isOwn : revision > data.revision)
       observer.applied(data.shards, data.revision, revision, events);
   };

@@ -27,7 +27,7 @@ export class Eviction {
   readonly #resting = new Set<LimitedKeyspace>();
   #rounds = 0;
 
-  /** `wake` asks for another call of `next`. */
+  /** `wake` is called when `next` may have work again. */
   constructor(limits: GroupLimits, disk: DiskReads | undefined, wake: () => void) {
     this.#limits = limits;
     this.#wake = wake;

@@ -24,7 +24,6 @@ import { LimitedKeyspace } from "./limited-keyspace.ts";
 /** A leader evicts only while its copy of the cluster metadata is younger than this. */
 export const SETTINGS_AGE_MS_MAX = 2000;
 
-/** What the groups of a node share. */
 export interface LimitSettings {
   /** The size limits. The map is replaced when a limit changes, so it can be compared by identity. */
   readonly limits: () => SizeLimits;
@@ -59,7 +58,7 @@ export class GroupLimits {
   readonly data: GroupData;
   readonly #layout: KeyLayout;
   #keyspaces = new Map<KeyspaceId | undefined, LimitedKeyspace>();
-  /** What `#keyspaces` was built from. */
+  /** The limits and shards from which `#keyspaces` was built. It is rebuilt when either changes. */
   #limits: SizeLimits | undefined;
   #shards: ShardRange | undefined;
 
@@ -117,7 +116,7 @@ export class GroupLimits {
     [this.#limits, this.#shards] = [limits, data.shards];
     for (const limited of earlier.values()) limited.releaseWrites();
     data.counters.release((keyspaceShard) => !limits.has(keyspaceAt(keyspaceShard)));
-    // Count one slice now, so that the size of a small keyspace is known before its next write.
+    // Start counting at once, so that the size of a small keyspace is known before its next write.
     this.count();
     return this.#keyspaces;
   }

@@ -106,10 +106,7 @@ export class LockTable {
     return this.#hashesIn(shard, keyspace) === null;
   }
 
-  /**
-   * Applies a `lock` or an `unlock`. It need not check `accepts`, because the leader did before it logged the
-   * command.
-   */
+  /** Applies a `lock` or an `unlock`. The leader has filtered out late and repeated ones before logging. */
   apply(command: BatchCommand, timeMs: number): void {
     if (command.kind === "lock") {
       for (const { shard, keyspace, hashes } of command.locks) {

@@ -125,10 +125,9 @@ export class Participant {
   }
 
   /**
-   * Reads pages or scans under locks that the batch already holds, which needs no log entry. This node may
-   * have been deposed without knowing it, and the new leader may have changed the data before it granted the
-   * locks. So the lock must be applied on this replica: only that proves that the replica has all writes that
-   * came before the lock.
+   * Reads pages or scans under locks that the batch already holds, without a log entry. The locks must be
+   * applied on this replica, which proves that it has all writes that came before them. Without that check, a
+   * deposed leader could return old data.
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
@@ -138,9 +137,8 @@ export class Participant {
   }
 
   /**
-   * Adds the batch's mutations and the release of its locks to one entry, so that no request sees a key
-   * unlocked with its old value. Shards that have finished the batch before are skipped, but acknowledged
-   * again.
+   * Logs the batch's writes and the release of its locks in one entry, so that no request sees a key unlocked
+   * with its old value. A repeated request is acknowledged again, but changes nothing.
    */
   finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
     const served = shards.filter((shard) => this.#serves(shard));
@@ -199,13 +197,13 @@ export class Participant {
     if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
-      // Delete an expired key now: regular expiry skips locked keys, so it would hardly ever reach a key that
-      // consecutive batches keep locked. A key that is already locked must stay, because the batch may have
-      // seen it before its deadline.
+      // Delete an expired key before locking it. Background expiry skips locked keys, so it might never
+      // delete a key that one batch after another locks. If this batch has already locked the key, keep it:
+      // the batch may have read it before it expired.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // The engine drops a value from before feature level 3 at its deadline, even if it is locked. Setting
-      // the deadline again gives the value a revision, which prevents that.
+      // A value from before feature level 3 has no revision, and the engine drops it at its deadline even if
+      // it is locked. Setting the deadline again gives the value a revision, so that it stays.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
@@ -222,8 +220,8 @@ export class Participant {
   }
 
   /**
-   * Drops the mutations of the shards that lack the batch's locks. A group that was recovered from an
-   * outdated replica may have lost the locks, and with them the values that the mutations edit.
+   * Drops the mutations of every shard that does not hold the batch's locks. This happens only if the group
+   * was recovered from an outdated replica, which may also lack the values that the mutations edit.
    */
   #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
     const { locks } = this;

@@ -17,9 +17,7 @@ export class EntryBuffers {
   readonly #slab: Slab;
   readonly #spare: ByteWriter[] = [];
 
-  /**
-   * Entries are copied into buffers of `slabBytes` (`Slab`). `program` is the version that runs on this node.
-   */
+  /** `slabBytes` is the size of the shared buffers into which `copy` packs entries. */
   constructor(slabBytes: number, program: Program = THIS_PROGRAM) {
     this.#slab = new Slab(slabBytes);
     this.reader = new EntryReader(program);

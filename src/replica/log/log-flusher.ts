@@ -52,7 +52,7 @@ export class LogFlusher {
   readonly #waitingToPropose = new Set<Replica>();
   #diskFull: string | undefined;
   #beganMs = 0;
-  /** How many syncs in a row were short. */
+  /** The number of consecutive syncs that took less than `SHORT_SYNC_MS`. */
   #shortSyncs = 0;
 
   constructor(deps: LogFlusherDependencies, options: LogFlusherOptions) {
@@ -138,8 +138,8 @@ export class LogFlusher {
   }
 
   /**
-   * Whether the flush may block the event loop: recent syncs were short, and its groups have no other
-   * members.
+   * Whether to sync on the event loop's thread. That is allowed if recent syncs were short, and this node is
+   * the only member of every group in the flush.
    */
   #mayBlock(): boolean {
     if (this.#shortSyncs < SHORT_SYNCS_MIN || this.#flushing!.size === 0) return false;
@@ -158,8 +158,8 @@ export class LogFlusher {
     this.#shortSyncs = nowMs - this.#beganMs < SHORT_SYNC_MS ? this.#shortSyncs + 1 : 0;
     const flushed = this.#flushing!;
     this.#flushing = undefined;
-    // Wake these replicas before `flushEnded` sends messages. That schedules their next proposals ahead of
-    // the write to the peers' sockets, so the new entries share one frame with the messages of this flush.
+    // Wake these replicas before `flushEnded` sends messages. They then propose before the sockets are
+    // written, so their new entries travel in the same network frame as those messages.
     for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
     for (const replica of flushed) replica.flushEnded(nowMs);

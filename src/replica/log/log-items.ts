@@ -69,9 +69,8 @@ export function writeRestarted(writer: ByteWriter, group: GroupId, index: LogInd
 }
 
 /**
- * Writes a mark that the group's replica was removed from this node. `floor` is the last position that the
- * group's log ever had on this node. `cleared` says whether the replica's data is deleted from the engine
- * too.
+ * Writes a mark that the group's replica was removed from this node. `floor` is the index and term of the
+ * latest entry that the group ever had here. `cleared` says whether its data in the engine is deleted too.
  */
 export function writeDropped(writer: ByteWriter, group: GroupId, floor: LogFloor, cleared: boolean): void {
   writePosition(writer, ITEM.dropped, group, floor.index, floor.term);

@@ -27,7 +27,6 @@ export const SEGMENT_HEADER_BYTES = LOG_HEADER_BYTES;
 /** The only record type. */
 const FLUSH = 1;
 
-/** A segment's file and how far it is filled. */
 export interface Segment {
   readonly number: number;
   readonly path: string;
@@ -35,7 +34,7 @@ export interface Segment {
   readonly salt: RecordSalt;
   /** The length that the file had before its first record; 0 if it grows with each record. */
   readonly allocatedBytes: number;
-  /** Where the next record goes. */
+  /** The offset at which the next record will be written. */
   end: number;
   /** Everything before this offset is on disk. */
   durable: number;
@@ -86,7 +85,6 @@ export function segmentHeader(number: number, previousEnd: number): Uint8Array {
   return encodeLogHeader(SEGMENT_MAGIC, number, previousEnd);
 }
 
-/** Overwrites the eight bytes at `at`. */
 export function patchU64(writer: ByteWriter, at: number, value: number): void {
   writer.patchU32(at, Math.floor(value / 0x1_0000_0000));
   writer.patchU32(at + 4, value >>> 0);
@@ -109,8 +107,8 @@ export function visitRecords(reader: RecordReader, isLast: boolean, visit: () =>
 }
 
 /**
- * Whether a crash interrupted the creation of the newest segment: its header or first record is missing, and
- * no later record says that they were durable. Nothing in an interrupted segment was ever acknowledged.
+ * Whether a crash interrupted the creation of the newest segment, so that nothing in it was acknowledged.
+ * Such a segment has no valid first record, and no later record that shows that the first was once synced.
  */
 export function wasInterrupted(reader: RecordReader): boolean {
   return !reader.next() && reader.findWitness(0, 0) === undefined;

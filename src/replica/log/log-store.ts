@@ -75,8 +75,8 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
  */
 const SPARE_FROM = 1 / 32;
 /**
- * The store keeps two spares, so that there is room to reuse an old segment's file. A single spare would
- * nearly always be a new file filled with zeros, and writing those zeros doubles the bytes written.
+ * One spare file is usually created ahead of time and filled with zeros, which doubles the bytes written.
+ * Allowing a second spare leaves room to keep an old segment's file, which needs no zeros.
  */
 const SPARES_MAX = 2;
 
@@ -105,7 +105,6 @@ export class LogStore {
    */
   #flushing = new ByteWriter();
   #flushingLocations: EntryLocation[] = [];
-  /** Whether `#flushing` still has to be written. */
   #unwritten = false;
   /** Segments with lower numbers can be deleted once the record being flushed is durable. */
   #droppableBelow = 0;
@@ -168,18 +167,16 @@ export class LogStore {
     return log;
   }
 
-  /** Whether there is anything to flush. */
   get hasGathered(): boolean {
     return this.#unwritten || this.#gathering.length > RECORD_HEADER_BYTES;
   }
 
   /** Bytes in memory that wait for the next flush. */
   get gatheredBytes(): number {
-    // An empty record already has its header.
+    // `#gathering` holds a record header even if nothing was added.
     return this.hasGathered ? this.#gathering.length : 0;
   }
 
-  /** Bytes of all segments. */
   get byteLength(): number {
     return this.#segments.reduce((sum, segment) => sum + segment.end, 0);
   }
@@ -247,7 +244,7 @@ export class LogStore {
     this.#synced(segment);
   }
 
-  /** Writes the record to flush. Returns the segment to sync. */
+  /** Writes the next record to its segment, and returns that segment, which the caller must sync. */
   #write(): Segment {
     if (!this.#unwritten) this.#takeGathered();
     const record = this.#flushing;
@@ -351,7 +348,7 @@ export class LogStore {
     return { number, offset: durable };
   }
 
-  /** Turns the gathered record into the one to flush, and begins a new one. */
+  /** Makes the collected items the record to flush, and starts collecting in the other buffer. */
   #takeGathered(): void {
     const spare = this.#flushing;
     this.#flushing = this.#gathering;
@@ -402,8 +399,8 @@ export class LogStore {
     beginRecord(record);
     for (const [group, log] of this.#groups) {
       const { index, term } = log.compacted;
-      // The state in memory may be ahead of the disk. If none of the group's current entries is in a file,
-      // then all its entries in older segments are obsolete, and the restart mark makes recovery ignore them.
+      // If none of the group's current entries is in a file yet, older segments hold only obsolete entries of
+      // the group, for example from before a snapshot. A restart mark makes recovery ignore those.
       if (log.oldestSegment === undefined) writeRestarted(record, group, index, term);
       else writeCompacted(record, group, index, term);
       writeHardState(record, group, log.hardState);
@@ -412,8 +409,8 @@ export class LogStore {
     const salt = recordSalt(number);
     sealRecord(record, { number, path, salt, allocatedBytes, end: SEGMENT_HEADER_BYTES, durable: 0 });
     try {
-      // A spare may be a renamed old segment. That rename must be durable first, or a crash could leave new
-      // contents under the old name.
+      // The spare file may be an old segment that was renamed. Make that rename durable before writing, or a
+      // crash could leave the new contents under the old segment's name.
       if (spare !== undefined) this.#syncDirectory();
       file.write(segmentHeader(number, previousEndsAt), 0, SEGMENT_HEADER_BYTES, 0);
       file.write(record.view(), 0, record.length, SEGMENT_HEADER_BYTES);
@@ -439,7 +436,7 @@ export class LogStore {
     }
   }
 
-  /** The number of the oldest segment that holds an entry of a group. */
+  /** The number of the oldest segment that any group still needs. */
   #oldestNeeded(): number {
     let oldest = this.#segments.at(-1)!.number;
     if (this.#segments.length === 1) return oldest;

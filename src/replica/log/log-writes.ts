@@ -27,8 +27,7 @@ export class LogWrites {
   }
 
   /**
-   * Records that the group has added to the log store. `entries` is empty if it added no entries, for example
-   * only a hard state.
+   * Records a write of the group to the log store. `entries` may be empty, as when only a vote is written.
    */
   add(entries: readonly Entry[]): void {
     this.#gathered ??= { lastIndex: INDEX_ZERO, lastTerm: undefined, messages: [] };

@@ -17,11 +17,11 @@ export interface SlowDiskLimits {
 
 /** The number of recent syncs that the detector remembers. */
 const SYNCS_KEPT = 16;
-/** The disk counts as slow if more than this many of the recent syncs were sluggish (see `slowSyncMs`). */
+/** The disk counts as slow if more than this many recent syncs took a quarter of `slowSyncMs` or longer. */
 const SLUGGISH_MAX = 8;
 /** The maximum factor by which `calmMs` grows. */
 const CALM_FACTOR_MAX = 64;
-/** The window of the latency figures, as in `RequestStats`. */
+/** The length of one window of the sync latency statistics. */
 const WINDOW_MS = 30_000;
 
 /**
@@ -48,7 +48,6 @@ export class SlowDiskDetector {
   /** The number of times that the disk became slow. */
   spells = 0;
 
-  /** `tickMs`: how often `tick` is called. */
   constructor(limits: SlowDiskLimits, tickMs: number) {
     this.#limits = limits;
     this.#tickMs = tickMs;

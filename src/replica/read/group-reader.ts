@@ -49,11 +49,10 @@ const NEEDS_LEADER = errorResponse(
   "the first atomic read of several shards pins the group, which a stale read cannot do; send it to the leader",
 );
 
-/** Executes reads on the applied state of one group. */
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
   readonly #transaction: ReadTransaction;
-  /** Only groups of several shards need it. */
+  /** Created on demand, because only a group of several shards merges scans. */
   #mergedScans: MergedScans | undefined;
   #pin: Pin | undefined;
 
@@ -63,12 +62,12 @@ export class GroupReader {
   }
 
   /**
-   * Executes a read. The bytes of the response may be borrowed from the engine. Three results mean that the
-   * read must run again. After `undefined`, the leader must first commit an entry: either one that advances
-   * the log time past a key that has expired by the clock, or the command from `takePin`. After `LOCKED`, the
-   * read must wait until locks are released; a stale read ignores locks. After `ON_DISK`, which requires
-   * `mayMiss`, it must wait for the fetches of `DiskReads.takeWait`. For `deletedKeysMax`, see
-   * `readScanPage`.
+   * Executes a read. The bytes of the response may be borrowed from the engine. A scan may end its page after
+   * skipping `deletedKeysMax` deleted keys. Three results mean that the read must run again later:
+   *
+   * - `undefined`: after the leader has committed an entry that advances the log time or pins the group.
+   * - `LOCKED`: after locks are released. A stale read ignores locks.
+   * - `ON_DISK`, only with `mayMiss`: after the data has been fetched from the disk.
    */
   read(
     home: ShardId,
@@ -137,8 +136,8 @@ export class GroupReader {
   }
 
   /**
-   * Does one slice of the sorting that the first scan after many writes needs. Returns whether the request
-   * can begin without a delay.
+   * Sorts a slice of the engine's recent writes, which a scan needs in order. Returns `true` if the request
+   * needs no more sorting.
    */
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
@@ -155,8 +154,8 @@ export class GroupReader {
   }
 
   /**
-   * Returns the shards whose keys the request lists or counts without a transaction, so that the caller can
-   * check them for locks. The later pages of a watch need no check, because they come from a snapshot.
+   * Returns the shards that the request reads as a whole, as a count does. The request must wait while any
+   * key in them is locked. Only the first page of a watch counts, because later pages come from a snapshot.
    */
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
     if (request.kind === "scan" && request.shardEnd !== undefined)
@@ -189,7 +188,8 @@ export class GroupReader {
   #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {
     const { data } = this.#deps.machine;
     const { steps, valueBytes, expiresAt } = data.trace(shard, keyspace, key, time.logMs);
-    // The engine keeps a value with a revision until the leader has logged its deletion.
+    // The engine may still return an expired value, until the leader logs its deletion. So check the
+    // deadline.
     const stored = data.get(shard, keyspace, key);
     const isExpired = hasExpired(stored === undefined ? expiresAt : endOf(stored), time.logMs);
     const entry = isExpired ? undefined : stored;

@@ -10,7 +10,7 @@ import type { Clock } from "../../env/env.ts";
 export class PauseDetector {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;
   readonly #toleranceMs: number;
-  /** The smallest lead of the wall clock over the monotonic clock since the last pause. */
+  /** The smallest difference of wall clock minus monotonic clock since the last pause. */
   #aheadMs: number;
   #pauses = 0;
 

@@ -47,19 +47,19 @@ export interface ReadTurn {
   bytesLeft: number;
 }
 
-/** A read that is ready, but has a long response or runs Redis commands. */
+/** A read whose execution is put off, usually because it is long and would delay short reads. */
 interface PostponedRead {
   readonly read: WaitingRead;
-  /** See `ReadTime`. */
+  /** Whether the read must not return a key that has expired by the clock, but not yet by the log time. */
   readonly checksClockExpiry: boolean;
   readonly isStale: boolean;
-  /** How many turns a scan has waited for the engine to sort new entries. */
+  /** The number of turns for which this scan has waited for the engine to sort its memtables. */
   readonly preparations?: number;
 }
 
 /**
- * A read that waits for a lock. It keeps its ReadIndex confirmation, because the coordinator's batches may
- * follow each other so closely that a read that started again would never finish between two of them.
+ * A read that waits for a lock. It does not repeat its ReadIndex round afterwards, because the coordinator's
+ * next batch might lock the key again during that round, and so on forever.
  */
 interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
@@ -70,18 +70,18 @@ interface ParkedRead extends ParkedRequest {
 }
 
 /**
- * After waiting this many turns for the engine to sort new entries, a scan sorts the rest at once. Otherwise
- * writes that arrive faster than they are sorted could starve the scan.
+ * A scan needs sorted memtables, and the engine sorts a little in each turn. After this many turns it sorts
+ * the rest at once, because a steady stream of writes could otherwise delay the scan forever.
  */
 const PREPARATIONS_MAX = 256;
 
 /**
- * After a cache miss, `answerAtOnce` declines this many calls. It is called twice for each read, and every
- * call that misses wastes a lookup.
+ * After a cache miss, `answerAtOnce` returns `undefined` for this many calls without trying. While data is on
+ * the disk, its attempts (two for each read) would mostly be wasted lookups.
  */
 const SKIPPED_AT_ONCE = 15;
 
-/** Shorter responses are never postponed. */
+/** A response of up to this size is never postponed for its size. */
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
 const ENTRY_BYTES = 512;
@@ -91,7 +91,6 @@ export class ReadPath {
   readonly #core: RaftCore;
   readonly #state: AppliedState;
   readonly #writes: Pick<WriteQueue, "timeMs" | "wallMs">;
-  /** The term of an entry of the log. */
   readonly #termOf: (index: LogIndex) => Term | undefined;
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
@@ -103,9 +102,7 @@ export class ReadPath {
   #lastWait: DiskWait | undefined;
   #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
-  /**
-   * On a leader: the last time at which each member is known to have followed this node in `#followedTerm`.
-   */
+  /** On a leader: the last time at which each member is known to have accepted this node as its leader. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #followedTerm = 0;
   #lostRounds = 0;
@@ -130,7 +127,6 @@ export class ReadPath {
     this.#writes = writes;
   }
 
-  /** Reads that wait to be answered. */
   get waiting(): number {
     return this.#queue.waiting + this.#postponed.length + this.waitingForLocks + this.#parked.count;
   }
@@ -139,12 +135,11 @@ export class ReadPath {
     return this.#locked?.waits.count ?? 0;
   }
 
-  /** Whether reads wait for `servePostponed`. */
   get hasPostponed(): boolean {
     return this.#postponed.length > 0;
   }
 
-  /** Whether reads wait for `submit`. */
+  /** Whether any queued read still needs `submit` to start its ReadIndex round. */
   get hasUnconfirmed(): boolean {
     return this.#queue.hasUnconfirmed;
   }
@@ -215,7 +210,7 @@ export class ReadPath {
   ): ClientResponse | undefined {
     const { disk, reader } = this.#deps;
     try {
-      // Redis commands may read the time even if no key can expire.
+      // `#timeOfRead` reads the clock only if a key can expire, but a Redis command may need the time anyway.
       if (request.kind === "query" && !this.#state.mayExpire) this.#readClock();
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
       return reader.read(home, request, ageMs, time, deletedKeysMax, mayMiss);
@@ -226,12 +221,13 @@ export class ReadPath {
     }
   }
 
-  /** The age of the data to report in a response: `ageMs`, clamped to a safe non-negative number. */
   #statedAgeMs(nowMs: number): number {
     return Math.min(Math.max(0, this.ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
   }
 
-  /** Records that the leader's commit index was `commit` at some time at or after `atMs`. */
+  /**
+   * Records that the leader's commit index was `commit` at `atMs` or later. `ageMs` is computed from this.
+   */
   noteCommit(commit: LogIndex, atMs: number): void {
     if (atMs > Number.NEGATIVE_INFINITY) this.#staleness.heard(commit, this.#state.index, atMs);
   }
@@ -244,7 +240,7 @@ export class ReadPath {
     if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
     this.noticePause();
     const nowMs = this.#deps.clock.nowMs();
-    // Count the receiver as a current follower, because it accepts the message only if it is one.
+    // The receiver counts toward the majority: if it accepts this message, it still follows this leader.
     const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
     return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
   }
@@ -260,10 +256,8 @@ export class ReadPath {
   }
 
   /**
-   * Returns an upper bound on the age of this replica's data. Even a leader's data has an age: another node
-   * may have been elected since a majority last confirmed this leader, and committed entries may not be
-   * applied yet. A new leader's commit index counts only once it has committed an entry of its own term (Raft
-   * §8).
+   * Returns how far this replica's data may be out of date. Even on a leader this can be above 0: another
+   * node may have been elected since a majority last responded, and committed entries may not be applied yet.
    */
   ageMs(nowMs: number): number {
     this.noticePause();
@@ -275,7 +269,7 @@ export class ReadPath {
   }
 
   /**
-   * Returns the last time at which a majority followed this leader. `follower` counts as following it now.
+   * Returns the last time at which a majority accepted this leader. `follower` counts as accepting it now.
    */
   #followedAtMs(nowMs: number, follower?: NodeId): number {
     const { term, membership } = this.#core;
@@ -315,10 +309,9 @@ export class ReadPath {
   }
 
   /**
-   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and long
-   * responses once the budget in `turn` is spent, so that short reads do not wait behind them. `moveLogTime`
-   * proposes an entry that advances the log time to the leader's clock. It returns the entry's index, or
-   * `undefined` if this node does not lead.
+   * Answers the reads whose ReadIndex is confirmed and applied. Long reads are postponed, so that short reads
+   * do not wait behind them. `moveLogTime` proposes an entry that advances the log time, and returns its
+   * index, or `undefined` if this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     this.#serveUnlocked(nowMs, turn, moveLogTime);
@@ -335,7 +328,7 @@ export class ReadPath {
     }
   }
 
-  /** Answers the first of the postponed reads, or continues with it. */
+  /** Runs the oldest postponed read. A scan that does not finish goes to the back of the queue. */
   servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
@@ -402,8 +395,8 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
-    // Only the leader delays the locks of the coordinator's next batch for waiting reads. On any other node,
-    // the read might never find its key unlocked.
+    // The leader lets waiting reads run before it grants the coordinator's next locks. A follower cannot, so
+    // there the key might be locked again every time that the read is retried.
     if (this.#core.role !== "leader") {
       this.#deps.stats.errors++;
       sink.reply(requestId, notLeader());
@@ -413,7 +406,7 @@ export class ReadPath {
     this.#locked.waits.add({ sink, requestId, startedMs, ready });
   }
 
-  /** Serves the reads that have met a lock, if any lock was released since. */
+  /** Retries the reads that wait for locks, if any lock was released since they began to wait. */
   #serveUnlocked(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const locked = this.#locked;
     if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return;
@@ -421,7 +414,7 @@ export class ReadPath {
     this.#serveAgain(locked.waits.resume(), nowMs, turn, moveLogTime);
   }
 
-  /** Serves reads that have met an obstacle. They remain confirmed, even if this node no longer leads. */
+  /** Retries reads that waited for a lock or the disk. They need no second ReadIndex round. */
   #serveAgain(
     reads: readonly { readonly ready: PostponedRead }[],
     nowMs: number,
@@ -463,9 +456,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has
-   * expired by the clock but not by the log: an entry has to advance the log time first
-   * (`docs/internals/decisions/time-to-live.md`).
+   * Answers or postpones reads. With `checksClockExpiry`, a read is not answered if its key has expired by
+   * the clock but not yet by the log time. Such reads are returned, and must wait for a new log entry.
    */
   #serve(
     reads: readonly WaitingRead[],
