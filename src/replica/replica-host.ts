@@ -96,24 +96,19 @@ export interface HostDependencies {
   readonly network: PeerNetwork;
   /** Called if the log cannot be trusted or an invariant is broken. The node must stop at once. */
   readonly onFatal: (error: Error) => void;
-  /** Called with each tick. */
   readonly onTick: () => void;
-  /** Called every `maintenanceMs`. */
   readonly onMaintenance: () => void;
 }
 
-/**
- * The limit, in bytes, of the log entries of all replicas that wait in memory for the flush in progress to
- * end.
- */
+/** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 /** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /**
- * When long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its
- * quiescent replicas. The resulting delay is well within an election timeout.
+ * Once a long command has blocked the event loop for this fraction of `silentLeaderMs`, quiescent replicas
+ * wake up and send heartbeats too. That is early enough to prevent an election.
  */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */
@@ -146,13 +141,12 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly #overBudget = new Set<Replica>();
   readonly #readTurn: ReadTurn = { bytesLeft: 0 };
   #turnScheduled = false;
-  /** See `isApplying`. */
   #isApplying = false;
   #isStopping = false;
   #stopped = false;
   #timers: Timer[] = [];
   #lastMaintenanceMs = 0;
-  /** When `keepAlive` must send messages, unless a tick comes first. */
+  /** The time at which the next tick counts as late, so that `keepAlive` must send the heartbeats instead. */
   #keepAliveAtMs = 0;
   #tickedAtMs = 0;
   /** The time spent on Redis commands since the last tick. */
@@ -177,7 +171,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer = new WritePacer({
       clock: env.clock,
       engine,
-      // A node with a full disk refuses writes instead.
+      // If the disk is full, writes must get an error instead of waiting.
       mustStop: () => this.#isOverwhelmed && this.readOnlyReason === undefined,
       timer: (delayMs, callback) => this.#timer(delayMs, callback),
       resume: () => {
@@ -223,19 +217,20 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
-    // A flush may write the start of the replica's log before the replica's first turn. The replica must
-    // learn of that flush, or it would hold its votes back until the next flush.
+    // A replica sends no votes until a flush has made its new log durable. The next flush may begin before
+    // the replica's first turn, so tell the flusher now to notify this replica.
     this.#flusher.advanced(replica);
-    // The new replica's log time may be earlier than that of the other groups, and the engine must not drop
-    // the new replica's keys as expired.
+    // The engine drops expired keys by one time for all groups. Set that time back if this replica's log time
+    // is earlier, or the engine would drop keys that have not expired in this group.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
     this.wake(replica);
   }
 
   /**
-   * Whether a new replica may take these shards. It may not while another replica on this node has one of
-   * them or would have one after a crash, or while the data of a removed replica is still being deleted.
+   * Whether a new replica may take these shards: no other replica here has one of them, and no removed
+   * replica's data is left in them. A replica that is installing a snapshot keeps its old shards until that
+   * is durable.
    */
   canTake(shards: ShardRange): boolean {
     for (let shard: number = shards.first; shard < shards.end; shard++) {
@@ -246,8 +241,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Deletes a replica with its data and its log. Its group must not need it any more
-   * (`Replica.canBeRemoved`). To be called between turns.
+   * Deletes a replica with its data and its log. Call it only between turns, and only if
+   * `Replica.canBeRemoved`.
    */
   remove(replica: Replica): void {
     replica.close();
@@ -274,20 +269,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#replicas;
   }
 
-  /**
-   * The replicas that get ticks, in any order. All other replicas are idle, which `ActiveReplicas` calls
-   * resting.
-   */
+  /** The replicas that get ticks, in any order. The others are idle ("resting"). */
   get active(): Iterable<Replica> {
     return this.#active;
   }
 
-  /** This node's replica of a group. */
   group(group: GroupId): Replica | undefined {
     return this.#groups.get(group);
   }
 
-  /** This node's replica of the group that serves a shard. */
   replicaOf(shard: ShardId): Replica | undefined {
     const replica = this.#byShard[shard];
     return replica?.splits.keeps(shard) ? replica : undefined;
@@ -299,8 +289,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * The shards that this node leads. Code that runs with every tick passes `active` as `among`, because a
-   * node can have a thousand idle replicas.
+   * The shards that this node leads. Frequent callers pass `active` as `among`, to skip the idle replicas.
    */
   *ledShards(among: Iterable<Replica> = this.#replicas): Generator<ShardId> {
     if (this.#stopped) return;
@@ -313,7 +302,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#groups.get(SYSTEM_GROUP)!;
   }
 
-  /** Whether entries are being applied whose writes the engine does not have yet. */
+  /** Whether the host is in the middle of applying entries, so that the engine may lack their writes. */
   get isApplying(): boolean {
     return this.#isApplying;
   }
@@ -375,7 +364,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     ];
   }
 
-  /** Schedules the replica to be driven at the end of this turn. */
   wake(replica: Replica): void {
     if (this.#awake.has(replica)) return;
     // Asynchronous work, such as a read from the disk, may end after its replica was removed.
@@ -388,8 +376,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const replica = this.#groups.get(group);
     if (this.#stopped || !this.#deps.mayTakePart()) return;
     if (replica === undefined) {
-      // A message never creates a replica, because that could race with the split that creates the same
-      // replica.
+      // The group may be the child of a split that this node has not applied yet. Only the split may create
+      // the child's replica, so the parent keeps the message until then.
       this.#byShard[shardOfGroup(group)]?.splits.pending?.hold(group, { message, sentMs });
       return;
     }
@@ -468,8 +456,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (this.#stopped) return;
     const { buffer, engine, network, env } = this.#deps;
     const advanced = this.#awake;
-    // Group commit: while the log is being synced, new writes stay in their queues. They could not be
-    // acknowledged before the next flush anyway, and by waiting they share fewer entries.
+    // Group commit: while the log is being synced, new writes stay queued, and later go into one entry
+    // together. They could not be acknowledged before the next sync anyway.
     const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
@@ -481,7 +469,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (this.budget.isSpent && replica.hasQueuedWrites) this.#overBudget.add(replica);
     }
     this.#renewBudget();
-    // The network and the disk work while this node applies entries.
+    // Start to send and to sync first, so that the network and the disk work while this node applies entries.
     network.flush();
     this.#flusher.flush();
     this.#isApplying = true;
@@ -492,15 +480,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();
     advanced.clear();
-    // Seal only here, where the memtable holds exactly the entries that the groups report as applied. A
-    // restart replays the log from that index.
+    // Seal only here, where the memtable matches every group's applied index. A restart replays from that
+    // index.
     engine.sealIfFull(buffer.heldBytes);
     this.pacer.update();
   }
 
   /**
-   * Starts a new time budget for commands. While commands ran, this node could not notice finished syncs or
-   * messages, so that time must not make its disk seem slow or its peers silent.
+   * Starts a new time budget for commands. The time spent on commands is discounted from sync latencies and
+   * from the silence of peers, because the node could not notice any events during it.
    */
   #renewBudget(): void {
     const spentMs = this.budget.renew();
@@ -542,8 +530,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
-    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while postponed
-    // reads wait.
+    // Postponed reads go first: while any are waiting, new long reads get no bytes and are postponed too.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
@@ -577,15 +564,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer.update();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
-      // Queued writes may have waited for `isTimeSettled`, and no event reports when `isTimeSettled` becomes
-      // true.
+      // Queued writes may be waiting for `isTimeSettled`, which has to be polled.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
     }
     for (const [leader, replicas] of this.#active.resting) {
-      // `#isSilent` makes the network ping the node, so call it only for leaders that have resting replicas
-      // here.
+      // Check the size first, because `#isSilent` has a side effect: it makes the network ping the node.
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
@@ -641,8 +626,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // The log store may have gathered nothing but compaction marks, and then no replica's turn would flush
-    // them.
+    // Compacting a log adds a note to the log store. On an idle node, nothing else would flush that note.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);
@@ -665,7 +649,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       return;
     }
     this.#changingMembers.add(replica);
-    // The next membership change waits for replies to heartbeats, and a resting replica sends no heartbeats.
+    // A membership change needs replies to heartbeats, so the replica must get ticks even if it is idle.
     this.#active.activate(replica);
   }
 

@@ -8,7 +8,6 @@ import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 export interface RemovalDependencies {
   readonly engine: Engine;
   readonly logStore: LogStore;
-  /** Stops the node after a fatal error. */
   readonly fail: (error: Error) => void;
 }
 
@@ -27,8 +26,7 @@ export class ReplicaRemovals {
   readonly #deps: RemovalDependencies;
   readonly #inProgress = new Map<GroupId, ShardRange>();
   /**
-   * The dropped groups whose notes wait for the next flush of the log store (`#noted`), or are part of the
-   * current flush (`#flushing`).
+   * The groups whose removal is not durable yet: it waits for the log's next flush, or is in the running one.
    */
   #noted: GroupId[] = [];
   #flushing: GroupId[] = [];
@@ -44,14 +42,13 @@ export class ReplicaRemovals {
     return false;
   }
 
-  /** Removes a replica that is no longer used. */
   begin(group: GroupId, shards: ShardRange): void {
     this.#deps.logStore.drop(group);
     this.#inProgress.set(group, shards);
     this.#noted.push(group);
   }
 
-  /** After a restart, continues a removal for which only step 1 is durable. */
+  /** After a restart, deletes the data of a replica that the log store has already recorded as dropped. */
   resume(group: GroupId): void {
     // Without a `GroupMeta`, the engine holds no data of the group.
     const meta = readMeta(this.#deps.engine, group);

@@ -95,10 +95,7 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
-/**
- * Once a replica has rewritten this many bytes of values in a turn, it leaves further entries to the next
- * turn.
- */
+/** Limits the work of applying entries in one turn. A small edit of a large value counts the whole value. */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 /**
  * A follower withholds its acknowledgements while more than this many bytes of committed entries cannot be
@@ -106,8 +103,8 @@ const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
  */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /**
- * The number of election timeouts for which a deposed leader waits to learn the outcome of its writes.
- * `SLOW_DISK_TIMEOUTS` applies instead while its log is being flushed.
+ * How many election timeouts a deposed leader waits to learn whether its writes were committed: normally, and
+ * while its own log is being flushed.
  */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
@@ -129,9 +126,8 @@ export class Replica {
   readonly writes: Pick<WriteQueue, "limitedCount">;
   readonly reads: Pick<ReadPath, "waiting" | "hasPostponed">;
   /**
-   * The maximum number of reads that may wait, in proportion to the group's initial number of shards. The
-   * limit must be generous, because each read of a Redis pipeline is a request of its own, and Redis clients
-   * do not retry.
+   * The maximum number of waiting reads, in proportion to the group's initial number of shards. It is
+   * generous, because a Redis pipeline can bring many reads at once, and Redis clients do not retry.
    */
   readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
@@ -151,10 +147,7 @@ export class Replica {
   readonly #lookAhead: ApplyLookAhead | undefined;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
-  /**
-   * Whether the last turn reached `REWRITTEN_BYTES_PER_TURN` and left committed entries unapplied. Those
-   * entries keep waiting while the engine is behind.
-   */
+  /** Whether the last turn left committed entries unapplied because it reached `REWRITTEN_BYTES_PER_TURN`. */
   #hasBacklog = false;
   /** Whether the leader has expired keys to delete. */
   #isExpiring = false;
@@ -162,13 +155,12 @@ export class Replica {
   #isCounting = false;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
-  /** The number of ticks for which this replica, as a deposed leader, has had unanswered writes. */
+  /** For how many ticks this replica has had unanswered writes since it lost its leadership. */
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * The state in which `#decidesAlone` was last true. Caching the result pays, because thousands of reads may
-   * come between two writes.
+   * Caches the last state in which `#decidesAlone` was true, because many reads may come between two writes.
    */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
@@ -233,7 +225,7 @@ export class Replica {
       log,
       meta,
     );
-    // No acknowledgement may leave before the start of the log is durable.
+    // Register an empty write, which holds acknowledgements back until a flush has made the new log durable.
     if (isLogNew) replica.#logWrites.add(NO_ENTRIES);
     return replica;
   }
@@ -248,7 +240,6 @@ export class Replica {
     return this.#installer.isInProgress;
   }
 
-  /** See `SnapshotExchange.hasLaggingReceiver`. */
   get hasLaggingReceiver(): boolean {
     return this.#snapshots.hasLaggingReceiver;
   }
@@ -281,9 +272,8 @@ export class Replica {
   }
 
   /**
-   * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as
-   * its applied index, which the engine must store with that data. The result is borrowed until the next
-   * call.
+   * Prepares a seal of the memtable: writes the applied data to the engine, and returns the metadata to store
+   * with it, such as the applied index. The result is borrowed until the next call.
    */
   metaForSeal(): Uint8Array {
     this.#deps.machine.beforeSeal?.();
@@ -326,10 +316,11 @@ export class Replica {
   }
 
   /**
-   * Answers a linearizable read of one key without a read round, if this replica is the group's only member
-   * and has applied all committed entries. In a group of one, no other node can have become the leader.
-   * Returns `undefined` if the caller must use `read` instead. The engine must have all applied entries. The
-   * response is borrowed until the next call into the engine.
+   * Answers a linearizable read of one key at once, if this replica is the group's only member and has
+   * applied all committed entries. No other node can be the leader then. Otherwise returns `undefined`: use
+   * `read`.
+   *
+   * The engine must have all applied writes. The response is borrowed until the next call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
@@ -384,8 +375,8 @@ export class Replica {
    * Takes a message from another member. The message was sent no earlier than `sentMs` on this node's clock.
    */
   receive(message: GroupMessage, sentMs = this.#deps.clock.nowMs()): void {
-    // During the installation of a snapshot, the core has already replaced its log, but the disk has not. The
-    // core gets no messages meanwhile, which Raft tolerates like any other loss.
+    // While a snapshot is being installed, the Raft core's log and the log on disk disagree. So the core gets
+    // no messages, which Raft tolerates like any other loss.
     if (this.#installer.isInProgress) {
       this.#installer.answer(message);
       return;
@@ -409,17 +400,16 @@ export class Replica {
   }
 
   /**
-   * Drops an append that this node's disk cannot take now; the leader will send it again. The append's commit
-   * index still tells how old this replica's data is.
+   * Drops an append because this node's disk is full or behind; the leader will send it again. Only the
+   * append's commit index is noted, from which stale reads compute the age of their data.
    */
   refuse(append: AppendRequest, sentMs: number): void {
     this.#noteCommit(append, sentMs);
   }
 
   /**
-   * Notes the leader's commit index and the time at which that index was current. Stale reads compute their
-   * age from both. A new leader may not know yet what was committed before its term, so only a commit index
-   * of its own term counts.
+   * Notes the leader's commit index and when it was current, so that stale reads know their age. The index is
+   * ignored unless its entry is of the leader's own term, because a new leader's commit index may lag.
    */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
@@ -481,9 +471,9 @@ export class Replica {
   }
 
   /**
-   * Tells the other members that this one is alive, while a long transaction blocks the event loop. If
-   * `wakes` is set, a quiescent replica sends these messages too, because its leader may have woken up
-   * meanwhile, and would step down without a reply.
+   * Sends heartbeats, or a follower's reply to them, while a long command blocks the event loop. With
+   * `wakes`, a quiescent replica wakes up to do so: its leader may have resumed heartbeats, and needs replies
+   * to stay leader.
    */
   keepAlive(wakes: boolean): void {
     if (wakes && this.isQuiescent) {
@@ -503,10 +493,9 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. A leader
-   * that steps down for lack of a majority fails them at once. A leader that hands over or is deposed waits a
-   * little first: it usually gets the next leader's entries within milliseconds, and can then give its
-   * clients the exact outcome.
+   * Ticks the Raft core, and fails the unanswered writes of a former leader. If it stepped down for lack of a
+   * majority, they fail at once. Otherwise it waits a little, because the next leader's entries usually
+   * arrive within milliseconds and show which writes were committed.
    */
   #tickCore(): void {
     const led = this.isLeader;
@@ -600,14 +589,14 @@ export class Replica {
   }
 
   /**
-   * The first half of a replica's turn: proposes the queued writes, adds new entries to the log store's next
-   * record, and sends messages. Committed entries wait for `applyCommitted`. Without `mayPropose`, the queued
-   * writes wait unless they fill an entry, so that later writes can share their entry.
+   * The first half of a replica's turn: proposes the queued writes, passes new entries to the log store, and
+   * sends messages. The second half is `applyCommitted`.
+   * If `mayPropose` is false, the writes stay queued, unless there are enough to fill an entry.
    */
   advance(mayPropose: boolean): void {
     if (this.#installer.isInProgress) {
-      // The log must not restart during a flush: entries of the old log could be stored after the marker that
-      // starts the new log.
+      // `end` replaces the log. It must wait for a running flush, or entries of the old log could be stored
+      // after the start of the new one.
       const installed = this.#logWrites.isFlushing ? undefined : this.#installer.end();
       if (installed === undefined) return;
       this.#logWrites.add(NO_ENTRIES);
@@ -616,7 +605,7 @@ export class Replica {
     this.splits.proposer?.advance();
     this.#isCounting &&= this.#deps.sizeLimits!.count();
     if (this.#isCounting) this.#deps.wake(this);
-    // A node that has lost leadership refuses its writes at once, even while its disk is busy.
+    // A former leader does not wait for `mayPropose`, because `proposeWrites` only refuses its queued writes.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
     // Take only one Output per turn, so that its committed entries are applied before the next Output brings
@@ -659,14 +648,11 @@ export class Replica {
       this.#deps.wake(this);
   }
 
-  /**
-   * Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine.
-   */
+  /** Answers the reads that are ready, and postpones long ones. The engine must have all applied writes. */
   serveReads(nowMs: number, turn: ReadTurn): void {
     if (!this.splits.mustRepeat) this.#reads.serve(nowMs, turn, this.#moveLogTime);
   }
 
-  /** Answers the first of the postponed reads. */
   servePostponedRead(nowMs: number, turn: ReadTurn): void {
     this.#reads.servePostponed(nowMs, turn, this.#moveLogTime);
   }
@@ -692,12 +678,9 @@ export class Replica {
   /**
    * Compacts the log, and advances the log time of an idle group. To be called about once a second.
    *
-   * - `flushedIndex`: the engine's tables include the entries up to this index. Later entries stay in the
-   *   log, because a restart must replay them.
-   * - `oldestSegmentMax`: the log segments from this number on are kept for watchers. The log store wants to
-   *   delete the older segments.
-   * - `mayForget`: the log is too large, so entries are dropped even if a member still lacks them. That
-   *   member will get a snapshot.
+   * - `flushedIndex`: the last entry that the engine has on disk. A restart needs the later entries.
+   * - `oldestSegmentMax`: the first log segment that must be kept for clients that watch changes.
+   * - `mayForget`: the log is too large, so drop even entries that a member lacks. It will get a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
     if (this.#installer.isInProgress) return;
@@ -705,9 +688,8 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
-    // Keep the entries that members lack until a split is recorded. A member that got a snapshot instead of
-    // the split's entry would create no replica of the child group, which may need that replica for a
-    // majority.
+    // After a split, keep the entries that members lack until the cluster metadata shows the split. A member
+    // that got a snapshot instead would skip the split, and so create no replica of the child group.
     const needed =
       mayForget && this.splits.isRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
@@ -716,9 +698,10 @@ export class Replica {
   }
 
   /**
-   * Proposes an entry without writes if an idle group needs one: to advance the log time, to start its
-   * revisions, or to tell all members that they may compact their logs. If members never learned that they
-   * may compact, an idle group would keep old log segments forever.
+   * Proposes an entry without writes if an idle group needs one:
+   * - to advance the log time;
+   * - to switch to the record format of feature level 3;
+   * - to tell the members how far all of them have the log, so that they can delete old segments.
    */
   #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
     let replicatedIndex: LogIndex = this.#core.lastIndex;
@@ -760,14 +743,14 @@ export class Replica {
     return this.#core.membership.index;
   }
 
-  /** The index from which the log proves that this node has been a member without interruption. */
+  /** The log index since which this node is known to have been a member without interruption. */
   get memberSince(): LogIndex {
     return this.#core.memberSince;
   }
 
   /**
-   * Whether `members` is at least as new as the configuration of any removed replica of this group on this
-   * node.
+   * Whether this replica's log has caught up with that of any earlier replica of the group on this node.
+   * Until then, `members` may be older than a configuration that this node has already seen.
    */
   get hasFormerLog(): boolean {
     return this.#core.hasFormerLog;
@@ -786,7 +769,7 @@ export class Replica {
     return isMember(this.members, node) || isMember(this.#state.membership.configuration, node);
   }
 
-  /** See `MemberChanges.committed`. */
+  /** The applied members, on a leader with no membership change in progress. Otherwise `undefined`. */
   get committedMembers(): CommittedMembers | undefined {
     return this.#memberChanges.committed(this.#state.index);
   }
@@ -830,8 +813,8 @@ export class Replica {
   }
 
   /**
-   * Proposes an entry for reads that can't be answered without one. The entry advances the log time to the
-   * leader's clock, and pins the group if one of the reads needs that.
+   * Proposes an entry that advances the log time, for reads that met a key that has expired by the clock but
+   * not yet by the log. The entry also pins the group, if a read has used several of its shards.
    */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
@@ -852,9 +835,8 @@ export class Replica {
   }
 
   /**
-   * Carries out an Output. `messages` leave at once, so a leader's disk and those of its followers work in
-   * parallel (thesis §10.2.1). `messagesAfterSync`, such as votes and acknowledgements, are held until the
-   * log writes before them are durable.
+   * Carries out an Output of the Raft core. `messages` are sent at once, so that a leader and its followers
+   * sync in parallel (thesis §10.2.1). `messagesAfterSync`, such as votes, wait until the log is durable.
    */
   #handle(output: Output): void {
     const { logStore } = this.#deps;

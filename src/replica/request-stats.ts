@@ -28,7 +28,6 @@ export class RequestStats {
   #countAtSecond = 0;
   #perSecond = 0;
 
-  /** Requests a second over the last full second. */
   get perSecond(): number {
     return this.#perSecond;
   }

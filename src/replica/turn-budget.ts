@@ -7,10 +7,9 @@ import type { Clock } from "../env/env.ts";
 const BUDGET_MS = 5;
 
 /**
- * Limits the time that all groups of a node spend on Redis commands before the event loop serves peers and
- * other clients again. A transaction is never paused, so the last transaction of a turn may exceed the
- * budget. `work` limits the duration of each transaction, and sends the node's heartbeats while a long one
- * runs.
+ * Limits the time that a node spends on Redis commands in one turn, so that peers and other clients are
+ * served too. The budget is checked between transactions, so the last one may exceed it. `work` limits the
+ * duration of a single transaction.
  */
 export class TurnBudget {
   readonly work: WorkMeter;
@@ -33,7 +32,7 @@ export class TurnBudget {
     return spentMs;
   }
 
-  /** Runs the commands of a request, and charges their time. */
+  /** Runs the commands of a request, and deducts their time from the budget. */
   run(
     runner: CommandRunner,
     request: Call | Query,

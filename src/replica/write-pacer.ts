@@ -2,20 +2,20 @@
  * Slows the writes of a node down to the rate at which its engine flushes and compacts
  * (`docs/internals/decisions/large-data.md`).
  *
- * The engine's own throttle delays only writes to its WAL, which replicas do not use. So the node pauses
- * after each turn, for a time that grows with the bytes of that turn and with the engine's strain.
+ * Replicas bypass the engine's write-ahead log, and with it the engine's own throttle. So the node pauses
+ * writes after each turn: the more it wrote and the further the engine is behind, the longer.
  */
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 
-/** The scale of `pauseMsOf`. At an `Engine.strain` of 0.5, writes are limited to half this rate. */
+/** Scales the pauses. At an `Engine.strain` of 0.5, the node writes at most half this many bytes per ms. */
 const BYTES_PER_MS = 16 * 1024;
 /**
  * The maximum length of a pause. A write may wait for one pause on the leader and another on a follower, and
  * must still finish well within its timeout.
  */
 const PAUSE_MS_MAX = 800;
-/** Shorter pauses are added up, since a timer takes at least a millisecond. */
+/** Shorter pauses accumulate until they reach this length, since a timer takes at least a millisecond. */
 const PAUSE_MS_MIN = 1;
 
 export interface WritePacerDependencies {
@@ -24,7 +24,6 @@ export interface WritePacerDependencies {
   /** Whether the node is so far behind that writes must stop altogether. */
   readonly mustStop: () => boolean;
   readonly timer: (delayMs: number, callback: () => void) => void;
-  /** Called when writes may continue. */
   readonly resume: () => void;
 }
 
@@ -33,7 +32,7 @@ export class WritePacer {
   /** The sequence number of the current pause, or 0 if there is none. */
   #pause = 0;
   #pauses = 0;
-  /** The value of `engine.unloggedBytes` up to which pause time has been added to `#owedMs`. */
+  /** The value of `engine.unloggedBytes` at the last `update`. */
   #countedBytes = 0;
   #owedMs = 0;
   #heldSinceMs: number | undefined;
@@ -51,8 +50,8 @@ export class WritePacer {
   }
 
   /**
-   * Whether a write that arrived at `startedMs` must wait. A write that has waited for one pause does not
-   * wait for the next, which may begin before the leader can propose the write.
+   * Whether a write that arrived at `startedMs` must wait. Unless `mustStop` holds, a write waits for only
+   * one pause, because pauses can follow each other so closely that it would never run.
    */
   holds(startedMs: number): boolean {
     return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);
@@ -66,15 +65,15 @@ export class WritePacer {
   }
 
   /**
-   * To be called after each turn. Also to be called with each tick, because no event reports that `mustStop`
-   * has become false.
+   * Starts or ends a pause. Call it after each turn, and with each tick to notice that `mustStop` has
+   * changed.
    */
   update(): void {
     const { engine, timer } = this.#deps;
     const bytes = engine.unloggedBytes - this.#countedBytes;
     if (bytes > 0) this.#owedMs = Math.min(PAUSE_MS_MAX, this.#owedMs + pauseMsOf(bytes, engine.strain));
     this.#countedBytes += bytes;
-    // The end of a compaction may remove all strain at once.
+    // A finished compaction may have let the engine catch up completely. End the pause early in that case.
     if (this.#pause !== 0 && engine.strain === 0) [this.#pause, this.#owedMs] = [0, 0];
     if (this.#pause === 0 && this.#owedMs >= PAUSE_MS_MIN) {
       const pause = ++this.#pauses;
@@ -106,8 +105,8 @@ export class WritePacer {
 }
 
 /**
- * The pause for writing `bytes`. It grows steeply as the strain nears 1, which gives a slow disk the time to
- * finish a long compaction before writes must stop.
+ * The pause after writing `bytes`. `strain` says how far compactions are behind, from 0 to 1. Near 1 the
+ * pause grows steeply, so that a slow disk can finish a long compaction before writes must stop.
  */
 function pauseMsOf(bytes: number, strain: number): number {
   const share = Math.min(strain, 0.99);

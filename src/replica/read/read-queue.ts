@@ -29,7 +29,7 @@ interface Round {
 export interface ReadyReads {
   readonly index: LogIndex;
   readonly reads: readonly WaitingRead[];
-  /** Whether they have already waited for an entry that moved the log time. They need not wait again. */
+  /** Whether the reads have already waited for the log time to advance. They wait only once. */
   readonly hasWaited: boolean;
 }
 
@@ -42,14 +42,13 @@ export class ReadQueue {
   #gathered: WaitingRead[] = [];
   #gatheredForLease: WaitingRead[] = [];
   #rounds: Round[] = [];
-  /** Confirmed reads that wait for an entry that moves the log time, by index. */
+  /** Confirmed reads that met an expired key and wait for the log time to advance. Sorted by index. */
   #late: ReadyReads[] = [];
 
   get hasUnconfirmed(): boolean {
     return this.#gathered.length > 0 || this.#gatheredForLease.length > 0;
   }
 
-  /** The number of waiting reads. */
   get waiting(): number {
     const gathered = this.#gathered.length + this.#gatheredForLease.length;
     const rounds = this.#rounds.reduce((sum, round) => sum + round.reads.length, gathered);
@@ -63,13 +62,12 @@ export class ReadQueue {
   }
 
   /**
-   * Calls `open` for the gathered reads, to begin a round with or without a lease. If it returns `undefined`,
-   * because this node does not lead, the reads are answered with `refusal`. Returns the number of refused
-   * reads.
+   * Puts the gathered reads into rounds, whose numbers `open` returns. If it returns `undefined`, this node
+   * does not lead, and the reads get `refusal`. Returns the number of refused reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
-    // Submit the lease reads first. After the other reads have opened a round, they would not be confirmed at
-    // once.
+    // Submit the lease reads first. If the other reads had already opened a round, the lease reads would join
+    // it and wait for a majority.
     const byLease = this.#gatheredForLease;
     const byQuorum = this.#gathered;
     let refused = 0;
@@ -107,7 +105,7 @@ export class ReadQueue {
     );
   }
 
-  /** Makes ready reads wait until `index` is applied. */
+  /** Puts confirmed reads back, to be served once the entry at `index` has advanced the log time. */
   wait(reads: readonly WaitingRead[], index: LogIndex): void {
     this.#late.push({ index, reads, hasWaited: true });
   }
@@ -152,7 +150,6 @@ export class ReadQueue {
   }
 }
 
-/** Returns the number of reads. */
 function answerAll(reads: readonly WaitingRead[], response: ErrorResponse): number {
   for (const { sink, requestId } of reads) sink.reply(requestId, response);
   return reads.length;

@@ -15,14 +15,11 @@ export interface ReadTime {
   index: number;
   /** Keys with a deadline at or before this log time have expired. */
   logMs: number;
-  /** The time that a new entry would get, which is the log time or later. */
+  /** The time that the leader's clock would give a new entry. It is never earlier than `logMs`. */
   clockMs: number;
-  /**
-   * The wall-clock time at `clockMs`. It is less than `clockMs` while the log time is ahead of the wall
-   * clock.
-   */
+  /** The wall-clock time. It equals `clockMs`, unless the log time is ahead of the wall clock. */
   wallMs: number;
-  /** Whether the read must not return a key that has expired by `clockMs` but not by `logMs`. */
+  /** Whether meeting a key that has expired by `clockMs`, but not yet by `logMs`, makes the read invalid. */
   checksClockExpiry: boolean;
 }
 
@@ -43,8 +40,8 @@ export class ReadTransaction implements Transaction {
   nowMs = 0;
   wallMs = 0;
   /**
-   * Whether the result is invalid, because the transaction met a key that has expired by the clock but not by
-   * the log.
+   * Whether the read met a key that has expired by the clock but not yet by the log. Its result must then be
+   * discarded, and the read repeated after a new entry has advanced the log time.
    */
   metOverdueKey = false;
   readonly #data: GroupData;
@@ -64,7 +61,7 @@ export class ReadTransaction implements Transaction {
     return this.#logMs;
   }
 
-  /** Starts the next transaction. See `GroupScope.begin` and `readScanPage`. */
+  /** Starts the next transaction. A scan's page may end early after skipping `deletedKeysMax` keys. */
   begin(
     home: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -89,7 +86,7 @@ export class ReadTransaction implements Transaction {
     const logMs = this.#logMs;
     const { bank } = this.#data;
     const snapshot = this.#data.snapshot();
-    // A paused command still uses its page buffers, so the pool must not reuse them.
+    // The paused command still uses its page buffers, so take them out of the pool.
     this.buffers.release();
     const resume = (transaction: Transaction): boolean => {
       if (transaction !== this || keyspace !== this.keyspace || bank !== this.#data.bank) return false;
@@ -110,8 +107,9 @@ export class ReadTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
-      // A field of the hash may have expired by the clock, so the read will be repeated. Report the key as
-      // missing, because a long read of the hash would pause, and hold its snapshot until it timed out.
+      // A field of the hash may have expired by the clock but not by the log, so the read will be repeated.
+      // Pretend that the key is missing to end this attempt quickly: a long read would pause and keep a
+      // snapshot open.
       this.metOverdueKey = true;
       return undefined;
     }
@@ -176,7 +174,7 @@ export class ReadTransaction implements Transaction {
   readonly setImportMark = refuseWrite;
   readonly ignoreDeadlines = refuseWrite;
 
-  // Reads do not use the leader's cache of decoded collections, because it includes pending writes.
+  // Reads must not see pending writes, so they do not use the leader's cache of decoded collections.
   findKept(): undefined {}
   keep(): void {}
 

@@ -28,7 +28,7 @@ export class Staleness {
     return nowMs - this.#currentAtMs;
   }
 
-  /** Makes the age unknown. To be called when the monotonic clock has stood still for an unknown time. */
+  /** Makes the age unknown. Call it after the machine was suspended, which stops the monotonic clock. */
   forget(): void {
     this.#currentAtMs = Number.NEGATIVE_INFINITY;
     this.#commit = undefined;

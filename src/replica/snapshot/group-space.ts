@@ -5,7 +5,6 @@ import type { Bank, EngineKeys } from "../state/engine-keys.ts";
 
 interface Group {
   readonly shards: ShardRange;
-  /** See `GroupData.writeBack`. */
   writeBack(): void;
 }
 
@@ -37,12 +36,10 @@ export class GroupSpace {
     return this.#keys.bank(this.shards.first);
   }
 
-  /** Makes `bank` the active one, for reads and writes. */
   use(bank: Bank): void {
     this.#keys.use(this.shards, bank);
   }
 
-  /** Makes the other bank the active one. */
   switchBank(): void {
     this.use(this.#inactive);
   }
@@ -53,8 +50,8 @@ export class GroupSpace {
   }
 
   /**
-   * Clears the inactive bank, which may hold a failed transfer or the data from before a switch. Expensive:
-   * it sorts the memtable.
+   * Deletes what a failed or completed snapshot transfer has left in the inactive bank. This is expensive,
+   * because looking for such keys sorts the memtable.
    */
   clearInactive(): void {
     // Discard the batch, which may hold entries from a damaged part of a snapshot.
@@ -71,8 +68,8 @@ export class GroupSpace {
   }
 
   /**
-   * One iterator per shard over the active bank as of `snapshot`, at the log time `now`. Keys have a prefix
-   * of `DATA_PREFIX_BYTES`.
+   * Returns an iterator over each shard's data in `snapshot`, at the log time `now`. The keys include their
+   * prefix of `DATA_PREFIX_BYTES`.
    */
   iterate(snapshot: Snapshot, now: number): EngineIterator[] {
     return shardsIn(this.shards).map((shard) => {

@@ -18,10 +18,10 @@ export interface ExchangeDependencies {
   readonly log: Pick<Log, "info" | "warn">;
   readonly machine: Pick<StateMachine, "checkDump">;
   readonly sizes: SnapshotSizes;
-  /** `undefined` for the system group: its whole state is in the head. */
+  /** `undefined` for the system group, which has no keys in the engine. */
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
-  /** Builds the head of a snapshot of the group's current state. Costly if there are many sessions. */
+  /** Builds a snapshot's head: the state besides the keys, such as members and sessions. Can be costly. */
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
 }
@@ -29,7 +29,6 @@ export interface ExchangeDependencies {
 /** Another member, as the core reports it. */
 type Replica = Pick<RaftStatus["replicas"][number], "node" | "active" | "state">;
 
-/** The snapshots that a replica sends and receives. */
 export class SnapshotExchange {
   readonly #deps: ExchangeDependencies;
   readonly #receiver: SnapshotReceiver;
@@ -38,11 +37,11 @@ export class SnapshotExchange {
    * Members that need a snapshot and wait until `StreamBudget` allows another stream. None is listed twice.
    */
   #waiting: readonly NodeId[] = [];
-  /** Allocated on first use, because most replicas never send a snapshot. */
+  /** The members that are catching up after a snapshot. Allocated lazily, since most replicas send none. */
   #catchUps: Map<NodeId, CatchUp> | undefined;
   /**
-   * The number of streams begun since the node started, which serves as the stream id. Reusing ids after a
-   * restart is safe, because the node never leads the same term again.
+   * The number of streams begun, which serves as the stream id. It starts again after a restart. That is
+   * safe, because a stream also has a term, and a restarted node never leads the same term again.
    */
   #begun = 0;
 
@@ -111,7 +110,6 @@ export class SnapshotExchange {
     return whole;
   }
 
-  /** Drops the snapshot that is being received. */
   stopReceiving(): void {
     this.#receiver.forget();
     if (this.#deps.space?.hasReceived) this.#deps.space.clearInactive();
@@ -122,9 +120,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Continues the streams, and begins those that waited for the budget. Returns the members to which sending
-   * has failed. `replicas`: the other members, as the core knows them. To be called when the engine holds
-   * exactly the applied entries.
+   * Continues the streams and starts waiting ones. Returns the members to which sending has failed. The
+   * engine must hold exactly the applied entries, because a new stream takes its snapshot at once.
    */
   tick(term: Term, replicas: readonly Replica[]): readonly NodeId[] {
     // A removed member does not respond. Its stream would use up the node's budget until it times out.
@@ -140,8 +137,8 @@ export class SnapshotExchange {
       const replica = replicas.find(({ node }) => node === to);
       // The node was removed, or has caught up without a snapshot.
       if (replica?.state !== "snapshot") continue;
-      // A stream to an unreachable member would block others until it fails. The core asks again once the
-      // member is back.
+      // A stream to an unreachable member would take the place of a useful one until it times out. The Raft
+      // core asks for a snapshot again once the member is back.
       if (replica.active) this.begin(to, term);
       else failed.push(to);
     }
@@ -164,10 +161,9 @@ export class SnapshotExchange {
   }
 
   /**
-   * Returns the oldest log index that must be kept for the receivers of snapshots, or `undefined` if there
-   * are none. A member continues from the log after its snapshot. If the log were compacted before the member
-   * has caught up, it would need another snapshot. `replicas` is the progress of the other members, and is
-   * empty if this replica does not lead.
+   * Returns the oldest log index that the receivers of snapshots need, or `undefined` if there are none. A
+   * member needs the entries after its snapshot to catch up, and would need another snapshot without them.
+   * `replicas` holds the other members, and is empty on a follower.
    */
   oldestNeeded(
     replicas: readonly { readonly node: NodeId; readonly matchIndex: LogIndex }[],

@@ -16,10 +16,9 @@ type Dependencies = Pick<
 /**
  * Installs a received snapshot in place of the replica's data and log (InstallSnapshot, Raft §7).
  *
- * The core decides whether to install it. From then on the snapshot is the replica's state in memory. Until
- * the engine has it in durable tables, a crash would bring the old state back, so no message may reveal the
- * new one. The group stands still meanwhile, except that it answers its leader's heartbeats: otherwise the
- * leader would take this replica for dead, and reads would have to wait for others.
+ * The snapshot replaces the state in memory at once, but a crash would bring the old state back until the
+ * engine has flushed it. Until then the replica sends nothing that reveals the new state. It only answers
+ * heartbeats, so that it still counts toward the majority that confirms the leader's reads.
  */
 export class SnapshotInstaller {
   readonly #deps: Dependencies;
@@ -41,8 +40,9 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Whether the received snapshot was taken after a split that moved `shard` to another group. This matters
-   * before `begin`, because the Raft core adopts the snapshot's members earlier.
+   * Whether the received snapshot lacks `shard`, because a split has moved it to another group. The replica
+   * must stop serving that shard even before `begin`, because the Raft core already uses the snapshot's
+   * members.
    */
   excludes(shard: ShardId): boolean {
     return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;
@@ -61,7 +61,7 @@ export class SnapshotInstaller {
     this.#core.snapshotReceived({ from: whole.from, term: whole.leaderTerm, index, lastTerm, membership });
   }
 
-  /** Switches to the received snapshot. Calls `done` when it is durable; then call `end`. */
+  /** Switches to the received snapshot. Calls `done` once it is durable; the caller then calls `end`. */
   begin(output: Output, state: AppliedState, done: () => void): void {
     const deps = this.#deps;
     const { head } = this.#arrived!;
@@ -94,8 +94,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Once the snapshot is durable, restarts the log after it, and returns the `Output` that was held back.
-   * Returns `undefined` until then.
+   * Ends the installation: replaces the log with an empty one that continues after the snapshot, and returns
+   * the `Output` given to `begin`. Returns `undefined` if the snapshot is not durable yet.
    */
   end(): Output | undefined {
     if (!this.#installing!.isDurable) return undefined;

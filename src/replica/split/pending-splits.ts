@@ -56,9 +56,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether a split that this node may have applied before its restart still has to be replayed. The child
-   * group may already have a log here, while its initial state exists only as entries of the parent. Neither
-   * a snapshot nor a removal may drop those entries.
+   * Whether a split from before this node's restart has yet to be applied again. The child group may already
+   * have a log here, but only replaying the parent's entries rebuilds the child's data. So until then,
+   * neither a snapshot nor a removal may drop those entries.
    */
   get isReplaying(): boolean {
     return this.#splits.some(({ isReplayed }) => isReplayed);
@@ -70,9 +70,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether a pending split moves `shard` to a child group whose members may differ from this replica's
-   * latest configuration. Leaderless keyspaces need to know, because they use a configuration before it is
-   * applied.
+   * Whether a pending split moves `shard` to a child group, and the members may have changed after that
+   * split. The child does not share such a change, so this replica's members must not be used for the shard's
+   * leaderless keyspaces.
    */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {

@@ -27,9 +27,9 @@ export interface ProposerDependencies {
 const HOLD_TICKS_MIN = 2;
 
 /**
- * Proposes a split on the leader. It first holds new writes until the log is applied and every member has all
- * of it. So no pending write or pin precedes the split, and no member needs a snapshot, which would skip the
- * split.
+ * Proposes a split on the leader. It first holds new writes back until the whole log is applied and every
+ * member has it. So no write is in flight during the split, and no member misses the split by getting a
+ * snapshot.
  */
 export class SplitProposer {
   readonly #deps: ProposerDependencies;
@@ -86,8 +86,8 @@ export class SplitProposer {
   }
 
   /**
-   * Drops the pending request after the group has split. The cluster chose its split point for the old range,
-   * and has not approved it for the new one.
+   * Drops the pending request after the group has split, because its split point was chosen for the old
+   * range.
    */
   cancel(): void {
     this.#request = undefined;

@@ -4,7 +4,7 @@ import type { Engine, WriteBatch } from "../../storage/engine.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { ResidentPages } from "./resident-pages.ts";
 
-/** The memory for resident pages and kept pages together. */
+/** The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`). */
 export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -46,15 +46,14 @@ export class ApplyBuffer {
   }
 
   /**
-   * The bytes that the engine must add to the size of its memtable when it decides whether to seal it.
-   * Without `absorbedBytes`, repeated edits of a few resident pages would never cause a seal. The Raft log
-   * can be compacted only after a seal, so the log and its replay after a crash would grow without bound.
+   * The bytes that count toward the memtable's size although they are not in it yet. Otherwise endless edits
+   * of a few cached pages would never fill the memtable, and the Raft log, which is compacted only after a
+   * memtable is flushed, would grow without bound.
    */
   get heldBytes(): number {
     return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
   }
 
-  /** See `WriteBatch.put`. */
   put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {
     this.#batch.put(key, value, expiresAt, revision, isCollection);
     if (this.#batch.byteLength >= BATCH_BYTES_MAX) this.commit();
@@ -65,8 +64,8 @@ export class ApplyBuffer {
   }
 
   /**
-   * Deletes the keys in [gte, lt). An empty range gets no tombstone, but checking for that sorts the
-   * memtable. Pass `isOccupied` to skip the check if the range is known to have keys.
+   * Deletes the keys in [gte, lt). It first checks whether there are any, to avoid a needless tombstone. That
+   * check sorts the memtable, so pass `isOccupied` to skip it if the range is known to have keys.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {
@@ -94,18 +93,15 @@ export class ApplyBuffer {
   }
 
   /**
-   * To be called before the memtable is sealed. The sealed memtable records each group's applied index, and a
-   * restart replays only later entries. So the memtable must also contain the resident pages, or a crash
-   * would lose their edits.
+   * Call this before the memtable is sealed. A restart does not replay the entries that a flushed memtable
+   * covers, so pages that those entries edited in memory must go into that memtable too.
    */
   beforeSeal(): void {
     this.writeBack();
     this.absorbedBytes = 0;
   }
 
-  /**
-   * Commits the batch and returns the engine, so that a read sees all writes except those of resident pages.
-   */
+  /** Commits the batch and returns the engine, which then has all writes except edits of cached pages. */
   reader(): Pick<
     Engine,
     | "estimate"

@@ -36,8 +36,7 @@ const DEADLINE_BYTES = 7;
 const ENGINE_KEY_BYTES_MAX = PREFIX_BYTES_MAX + 1 + DEADLINE_BYTES + KEY_BYTES_MAX;
 
 /**
- * A keyspace has three ranges of engine keys, called sections. Each maps to the byte that precedes the
- * keyspace id in its keys. Values have no such byte.
+ * The three ranges of engine keys that a keyspace has, with the byte that marks each. Values have no marker.
  */
 export const SECTIONS = { values: undefined, pages: 0xf1, expiry: 0xf4 } as const;
 export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
@@ -125,7 +124,7 @@ export class EngineKeys {
   readonly #scratch = new Uint8Array(ENGINE_KEY_BYTES_MAX);
   /** The active bank of each shard. */
   readonly #banks = new Uint8Array(SHARDS_MAX);
-  /** Views of `#scratch`, indexed by the number of bytes after `DATA_PREFIX_BYTES`. */
+  /** One reusable view of `#scratch` for each short key length, so that building a key allocates nothing. */
   readonly #views: readonly Uint8Array[];
 
   constructor() {
@@ -146,13 +145,13 @@ export class EngineKeys {
     return this.#endWith(this.#begin(shard, keyspace, SECTIONS.values), key);
   }
 
-  /** Valid until the next call. */
+  /** The engine key of a page of the collection `id`. Valid until the next call. */
   ofPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
     const at = writeUint(this.#scratch, this.#begin(shard, keyspace, SECTIONS.pages), ID_BYTES, id);
     return this.#endWith(writeUint(this.#scratch, at, PAGE_NUMBER_BYTES, page), NO_KEY);
   }
 
-  /** Valid until the next call. */
+  /** The engine key of a row of the expiry index. Valid until the next call. */
   ofExpiryRow(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,

@@ -38,14 +38,12 @@ export function splitIn({ kind, data }: Entry): Split | undefined {
   return command.kind === "split" ? command : undefined;
 }
 
-/** See `EntryBuffers`. */
 interface BufferPool {
   lend(): ByteWriter;
   giveBack(writer: ByteWriter): void;
   copy(bytes: Uint8Array): Uint8Array;
 }
 
-/** Collects the commands of one entry. */
 export class EntryEncoder {
   readonly #buffers: BufferPool;
   /** Exists while the entry is not empty. */
@@ -138,8 +136,8 @@ export class EntryReader {
   #decoded: readonly LogCommand[] | undefined;
   #position = 0;
   /**
-   * The leader's time, in Unix milliseconds. It may be earlier than the previous entry's time if a new
-   * leader's clock is behind. `AppliedState` keeps log time from going back in that case.
+   * The leader's time, in Unix milliseconds. It may be earlier than the previous entry's, after a change of
+   * leader. The log time then stays where it is.
    */
   timeMs = 0;
   /** Every member has the log up to this index. */

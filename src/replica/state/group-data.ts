@@ -32,29 +32,28 @@ import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
- * A group's revision when it starts to log effects (feature level 3). Values stored before then also report
- * this revision.
+ * The revision at which a group starts to count, at feature level 3. Keys written earlier report it as
+ * theirs.
  */
 export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
 /**
- * Each edit of a resident page counts its length plus this many bytes toward the next seal of the memtable.
- * The extra bytes account for the time that replaying the edit would take after a crash.
+ * An edit of a page in memory counts toward the memtable's size with its length plus this many bytes. The
+ * surcharge limits the number of tiny edits that a restart must replay.
  */
 const ABSORBED_BYTES = 128;
 
 /**
- * The keys of a group after its applied log entries: in the node's engine, and in its resident pages
- * (`resident-pages.ts`).
+ * The keys of a group, as of its last applied entry. They are in the engine, except for recently edited
+ * pages.
  */
 export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The keyspace shards (`keyspaceShardOf`) whose keys may have dependents: pages of collections, or rows of
-   * the expiry index. A write must remove the dependents of the value that it replaces. In other keyspace
-   * shards, a write need not even read the old value.
+   * The keyspace shards that may have collections or expiring keys. Overwriting a key there must read the old
+   * value, to delete its pages and its row of the expiry index. Elsewhere, a write can skip that read.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;
@@ -64,7 +63,7 @@ export class GroupData {
   readonly #buffer: ApplyBuffer;
   /** By engine key: the values that the current log entry has edited. */
   readonly #edited = new Map<string, EditedEntry>();
-  /** The cached result of `importKind`. It is reset whenever an import mark may have changed. */
+  /** The cached result of `importKind`, or `undefined` if it must be read again. */
   #importKind: ImportKind | undefined;
   /** The revision of the last applied write. It is 0 until the group applies a record of feature level 3. */
   revision = 0;
@@ -80,7 +79,7 @@ export class GroupData {
    */
   onMiss: { missed(): Error } | undefined;
 
-  /** `replicaId` must differ from that of every other replica of these shards, past or present. */
+  /** `replicaId` goes into WATCH tokens. No other replica of these shards may ever have the same id. */
   constructor(shards: ShardRange, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
     this.#shards = shards;
     this.#watched = shardsIn(shards).map(() => new WatchedKeys(replicaId));
@@ -88,7 +87,7 @@ export class GroupData {
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
-    // Legacy commands name no shard, so a group of several shards logs effects from the start.
+    // A group of several shards skips revision 0, whose old log format cannot say which shard a write is for.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
 
@@ -109,8 +108,8 @@ export class GroupData {
   }
 
   /**
-   * Whether an import has marked the group, and if so, whether the group is read-only for other clients. An
-   * import marks all shards alike, so it is enough to check the first shard.
+   * Whether `flotilla import --follow` is writing to the group, and whether other clients may write too. The
+   * import marks all shards alike, so it is enough to check the first.
    */
   get importKind(): ImportKind {
     this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
@@ -121,7 +120,7 @@ export class GroupData {
    * To be called after a snapshot has replaced the data, or after the node has opened the data at startup.
    */
   restored(counters: CountersDump | undefined): void {
-    // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
+    // Empty the cache of edited pages, which belong to the old data.
     this.writeBack();
     this.counters.restore(counters);
     this.#importKind = undefined;
@@ -131,7 +130,6 @@ export class GroupData {
     return this.#watched[shard - this.#shards.first]!;
   }
 
-  /** See `WatchedKeys.isUnchanged`. */
   isUnchanged(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -162,7 +160,7 @@ export class GroupData {
     this.#buffer.commit();
   }
 
-  /** Borrowed until the next engine key is encoded, for any shard. */
+  /** The key under which the engine stores `key`. Borrowed until any group builds another engine key. */
   engineKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
     return this.#keys.of(shard, keyspace, key);
   }
@@ -173,8 +171,8 @@ export class GroupData {
   }
 
   /**
-   * Writes the resident pages to the engine. Must precede any access to the pages in the engine, such as a
-   * snapshot or an iteration. Only `getPage` and `findPage` look at the resident pages themselves.
+   * Writes the pages that were edited in memory to the engine. Call it before taking a snapshot or iterating
+   * over pages, because only `getPage` and `findPage` see the edits in memory.
    */
   writeBack(): void {
     this.#buffer.writeBack();
@@ -229,8 +227,8 @@ export class GroupData {
   }
 
   /**
-   * A read with a snapshot has been paused and cannot restart, so it waits for the disk even if `onMiss` is
-   * set.
+   * Reads from the engine. `onMiss` makes a command start again once its data is in memory. A read with a
+   * `snapshot` is already partly done and cannot start again, so it waits for the disk instead.
    */
   #lookUp(engineKey: Uint8Array, snapshot: Snapshot | undefined): StoredEntry | undefined {
     const engine = this.#buffer.reader();
@@ -247,7 +245,7 @@ export class GroupData {
     return kind === "splice" || kind === "setDeadline" || kind === "editPage";
   }
 
-  /** Looks up the value or page that `apply` will read for the mutation. See `readsFor`. */
+  /** Looks up the value or page that `apply` will read for the mutation. */
   readFor(mutation: Mutation): Uint8Array | undefined {
     const { shard, keyspace } = mutation;
     if (!hasShard(this.#shards, shard)) return undefined;
@@ -282,7 +280,7 @@ export class GroupData {
     });
   }
 
-  /** Reads one page of a scan at the log time `now`. See `readScanPage`. */
+  /** Reads one page of a scan. Returns `undefined` if it meets a deadline for which `isOverdue` is true. */
   scan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -294,12 +292,11 @@ export class GroupData {
     return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
   }
 
-  /** See `Engine.estimate`. */
   estimate(shard: ShardId, keyspace: KeyspaceId | undefined, section?: Section): RangeEstimate {
     return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace, section));
   }
 
-  /** See `Engine.randomKey`. The result is an engine key. */
+  /** A random engine key at which to start sampling. It need not exist. `undefined` means the start. */
   randomKey(shard: ShardId, keyspace: KeyspaceId | undefined, random: Random): Uint8Array | undefined {
     return this.#buffer.reader().randomKey(...this.#keys.keyspaceSpan(shard, keyspace), random);
   }
@@ -328,7 +325,7 @@ export class GroupData {
     return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
 
-  /** See `Engine.prepareScan`. */
+  /** Sorts up to `entriesMax` new entries of each memtable for a scan. Returns whether all are sorted. */
   prepareScan(entriesMax: number): boolean {
     return this.#buffer.reader().prepareScan(entriesMax);
   }
@@ -354,7 +351,7 @@ export class GroupData {
     return this.#buffer.reader().trace(this.engineKey(shard, keyspace, key), nowMs);
   }
 
-  /** Applies a mutation at the current revision. Reads see edits only after `flushEdits`. */
+  /** Applies a mutation at the current revision. A splice is visible to reads only after `flushEdits`. */
   apply(mutation: Mutation): void {
     if (!hasShard(this.#shards, mutation.shard))
       broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);
@@ -406,8 +403,8 @@ export class GroupData {
   }
 
   /**
-   * Deletes every key of the keyspaces from `first` to `last`. Watched keys need not be marked as changed: a
-   * watch token records that its key existed, so a missing key already counts as changed.
+   * Deletes every key of the keyspaces from `first` to `last`. WATCH needs no notice of each key, because it
+   * treats a key that has disappeared as changed.
    */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();

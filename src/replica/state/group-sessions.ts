@@ -3,8 +3,8 @@ import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
 /**
- * The total weight (`SessionTable.weight`) of a group's sessions is limited to this many times the limit of
- * one shard, so that the sessions fit into the head of a snapshot.
+ * All sessions of a group may take this many times the memory allowed for one shard's sessions. The limit
+ * ensures that they fit into a snapshot's metadata.
  */
 const SHARD_LIMITS_PER_GROUP = 3;
 /** An eviction has to visit all sessions, so it frees this fraction of the limit at once. */
@@ -32,7 +32,6 @@ export class GroupSessions {
     return this.#tables[shard - this.#first]!;
   }
 
-  /** See `SessionTable.open`. */
   open(shard: ShardId, timeMs: number): number {
     const table = this.of(shard);
     const before = table.weight;
@@ -41,7 +40,6 @@ export class GroupSessions {
     return id;
   }
 
-  /** See `SessionTable.remember`. */
   remember({ shard, stamp, response }: Completion, timeMs: number): void {
     const table = this.of(shard);
     const before = table.weight;
@@ -61,7 +59,7 @@ export class GroupSessions {
   }
 
   /**
-   * Restores each shard's table. A dump from after a split has fewer tables, so the surplus ones are dropped.
+   * Restores each shard's table. If the group has split before the dump, drops the tables of the lost shards.
    */
   restore(dumps: readonly unknown[]): void {
     this.#tables.length = dumps.length;

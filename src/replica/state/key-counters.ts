@@ -16,20 +16,19 @@ export const UNUSED_MS_MAX = 10 * 60_000;
 export type CountersDump = readonly (readonly [keyspaceShard: number, ...CounterDump])[];
 
 /**
- * A replica's counters of keys (`docs/internals/decisions/key-counts.md`). The counters of keyspaces with a
- * size limit are permanent ("kept"), and are part of the group's stored state. All other counters are
- * temporary.
+ * A replica's counters of keys (`docs/internals/decisions/key-counts.md`). A keyspace with a size limit has
+ * permanent ("kept") counters, which are stored with the group's state. Other counters are temporary.
  */
 export class KeyCounters {
   /** Changes whenever a counter is removed or replaced. */
   version = 0;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
-  /** By `keyspaceShardOf`. */
+  /** The counter of each keyspace shard. */
   readonly #counters = new Map<number, KeyCounter>();
   /**
-   * For each temporary counter: the log time of the first entry after its last use, or `undefined` until that
-   * entry is applied. The log time at the use itself would be too old in an idle group.
+   * When each temporary counter was last used, in log time. An idle group's log time is outdated, so a use
+   * sets `undefined`, and the next entry fills in its own time.
    */
   readonly #usedAtMs = new Map<number, number | undefined>();
 
@@ -80,7 +79,7 @@ export class KeyCounters {
     counter.change(key, entry, 1);
   }
 
-  /** To be called for each log entry, with its time. */
+  /** Drops the temporary counters that were unused for too long. Call it with the time of each entry. */
   dropUnused(logMs: number): void {
     if (this.#usedAtMs.size === 0) return;
     for (const [keyspaceShard, usedAtMs] of this.#usedAtMs) {
@@ -114,7 +113,6 @@ export class KeyCounters {
     );
   }
 
-  /** Replaces all counters. */
   restore(dump: CountersDump = []): void {
     for (const keyspaceShard of this.#counters.keys()) this.#remove(keyspaceShard);
     for (const [keyspaceShard, ...counter] of dump) this.#create(keyspaceShard).restore(counter);

@@ -51,7 +51,6 @@ import { StoredReplies } from "./stored-replies.ts";
 
 export interface MachineOptions {
   readonly sessionLimits?: SessionLimits;
-  /** See `GroupData`. */
   readonly replicaId?: string;
   readonly effectsReader?: EffectsReader;
   readonly waiters?: WriteListener;
@@ -69,9 +68,8 @@ export class KeyValueMachine implements StateMachine {
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
   /**
-   * Whether the group has applied its part of a transaction across groups that version 0.3.0 would have
-   * refused (`isStrict` of the log command `commit`). If so, the group refuses backups by the program of
-   * version 0.3.0; see `OLD_BACKUP_PROGRAM`.
+   * Whether the group has taken part in a transaction across groups that version 0.3.0 would have refused. A
+   * backup by that version could save only a part of the transaction, so the group refuses such backups.
    */
   hadStrictBatch = false;
   /**
@@ -209,8 +207,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Throws if the dump is invalid. A dump from before a split that this replica has already applied is
-   * invalid too, because another replica on this node may now own the shards that were split off.
+   * Throws if the dump is invalid, or has more shards than this replica. Such a dump predates a split, and
+   * loading it would overwrite shards that may now belong to another replica on this node.
    */
   checkDump(dump: unknown): void {
     const { sessions, keyspaces } = decodeDump(dump);

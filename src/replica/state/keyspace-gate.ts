@@ -12,8 +12,8 @@ type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId
  * Refuses writes to dropped keyspaces. Another node may forward a write before it has heard of the drop, and
  * the data of that write would never be deleted.
  *
- * The group's log tells the gate which keyspaces with ids below `next` exist. The gate accepts writes to all
- * higher ids, because the node that admitted such a write has more recent cluster metadata.
+ * `#live` holds the existing keyspaces with ids below `#next`. A higher id belongs to a keyspace that was
+ * created after the gate's last update, so its writes are accepted.
  */
 export class KeyspaceGate {
   #drops = 0;
@@ -30,7 +30,7 @@ export class KeyspaceGate {
     return id === undefined || id >= this.#next || this.#live.has(id) ? undefined : DROPPED;
   }
 
-  /** Applies the command. Returns the ranges of dropped keyspaces, both ends included. */
+  /** Adopts a newer list of existing keyspaces. Returns the id ranges of dropped ones, ends included. */
   keep({ drops, next, live }: KeepKeyspaces): (readonly [first: KeyspaceId, last: KeyspaceId])[] {
     if (drops <= this.#drops) return [];
     this.#drops = drops;

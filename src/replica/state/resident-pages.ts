@@ -45,7 +45,6 @@ export class ResidentPages {
     return this.#frames.size;
   }
 
-  /** `keyspaceShard`: see `keyspaceShardOf`. */
   find(keyspaceShard: number, id: number, page: number): EditedEntry | undefined {
     const frame = this.#frameOf(keyspaceShard, id, page);
     if (frame === undefined) return undefined;
@@ -88,9 +87,9 @@ export class ResidentPages {
   }
 
   /**
-   * Evicts the oldest pages until the cache is within its limit. A page that was used again gets a second
-   * chance. Call this only between log entries: a transaction's size limit counts each edited page once, so
-   * applying an entry must not write a page to the engine repeatedly.
+   * Evicts the oldest pages until the cache is within its limit, but gives recently used ones a second
+   * chance. Call it only between log entries, or one entry could evict and reload a page many times, and so
+   * write far more than its size limit allows.
    */
   trim(): void {
     if (this.count <= this.#pagesMax) return;
@@ -123,7 +122,7 @@ export class ResidentPages {
   #free(frame: Frame): void {
     this.#frames.delete(hashOfPage(frame.keyspaceShard, frame.id, frame.page));
     frame.entry = undefined;
-    // Keep some frames beyond the limit, because entries add pages before `trim` evicts others.
+    // Keep a few spare frames, because the cache exceeds its limit while an entry is applied, until `trim`.
     if (this.count + this.#spare.length < this.#pagesMax + SLACK_FRAMES) this.#spare.push(frame);
   }
 }

@@ -27,8 +27,9 @@ export interface SessionLimits {
   /** The maximum number of sessions of a shard. Opening one more evicts the least recently used one. */
   readonly sessionsMax: number;
   /**
-   * The maximum weight of a shard's unacknowledged responses (`weightOf`). Beyond it, the least recently used
-   * session is evicted. The table is in memory, and is written with every SSTable and every snapshot.
+   * Limits the memory for a shard's unacknowledged responses, in units of one short response. Beyond it, the
+   * least recently used session is evicted. Every sealed memtable and every snapshot includes these
+   * responses.
    */
   readonly responsesMax: number;
 }
@@ -47,13 +48,12 @@ export const SESSION_EXPIRED = errorResponse(
 );
 
 /**
- * Responses with longer values are stored in the engine, not in memory. This limit must be the same on all
- * replicas, like the limits above.
+ * Responses with longer values are stored in the engine, not in memory. All replicas must use the same limit.
  */
 const INLINE_BYTES_MAX = 256;
 /**
- * How many bytes of a response's value count as one unit of weight: for a value in memory, and for a value in
- * the engine.
+ * A response weighs one unit for this many bytes of its value: if kept in memory, and if stored in the
+ * engine.
  */
 const INLINE_BYTES_PER_RESPONSE = 64;
 const STORED_BYTES_PER_RESPONSE = 16 * 1024;
@@ -70,7 +70,6 @@ export class SessionTable {
   readonly #stored: StoredReplies;
   readonly #limits: SessionLimits;
   readonly #sessions = new Map<number, Session>();
-  /** The weight of all responses. */
   #weight = 0;
   #next = 1;
 
@@ -83,7 +82,7 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** A measure of the table's memory. A session weighs as much as a short response. */
+  /** The table's memory, in units of one short response. Each session counts as one unit too. */
   get weight(): number {
     return this.#weight + this.#sessions.size;
   }
@@ -102,8 +101,8 @@ export class SessionTable {
       if (session.lastUsedMs + this.#limits.idleMs < timeMs) this.#evict(session);
     }
     while (this.#sessions.size >= this.#limits.sessionsMax) this.#evict(this.#leastRecentlyUsed(undefined));
-    // The id includes the time, so that a new cluster on the same addresses does not accept the sessions of
-    // its predecessor.
+    // Ids start at the current time. If a cluster is recreated on the same addresses, its ids then differ
+    // from those that old clients still use.
     const id = Math.max(this.#next, Math.floor(timeMs));
     this.#next = id + 1;
     this.#sessions.set(id, { id, lastUsedMs: timeMs, acknowledgedBelow: 1, responses: new Map() });

@@ -4,10 +4,11 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 const KEYS_MAX = 16_384;
 
 /**
- * Tracks which keys have changed since a client watched them, for Redis' WATCH. Revisions cannot do that,
- * because a key that was created and deleted again has no revision. The state is in memory and is not
- * replicated. So a watch token reports a change if it is checked on another node, or if its key was evicted
- * from this table.
+ * Tracks which keys have changed since a client watched them, for Redis' WATCH. The client gets a token,
+ * which is checked at EXEC. Comparing revisions would miss a key that was created and deleted in between.
+ *
+ * The table is not replicated. If a token is checked on another node, or its key was evicted from the table,
+ * the key counts as changed.
  */
 export class WatchedKeys {
   /** No key of the shard was deleted after this revision. */
@@ -28,7 +29,7 @@ export class WatchedKeys {
   /** Returns a watch token. `exists`: whether the key exists now. */
   watch(engineKey: Uint8Array, exists: boolean): string {
     const name = nameOfBytes(engineKey);
-    // An untracked key may have changed at any time, so every token issued so far is invalid for it.
+    // Earlier changes of an untracked key are unknown, so treat it as changed just now.
     const changedAt = this.#changedAt.get(name) ?? this.#counter;
     this.#changedAt.delete(name);
     this.#changedAt.set(name, changedAt);

@@ -15,7 +15,7 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
   const kept = [...mutations];
   /** By key: the index of its last put or delete. */
   const overwriting = new Map<string, number>();
-  /** By shard: the index of its next `clear`. */
+  /** By shard: the index of the first `clear` after the mutation that the loop has reached. */
   const clears = new Map<ShardId, number>();
   for (let i = kept.length - 1; i >= 0; i--) {
     const mutation = kept[i]!;
@@ -29,8 +29,8 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    // The dropped mutation would have removed the key's old row from the expiry index. The key's last
-    // mutation takes over that job, unless a `clear` between the two already deletes the row.
+    // The dropped mutation would have deleted the key's old row (`indexedDeadline`) from the expiry index.
+    // The overwriting mutation must now do so, unless a `clear` between the two deletes the row.
     if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }

@@ -10,7 +10,7 @@ import type { Clock } from "../../env/env.ts";
  */
 export class EntryClock {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;
-  /** The start of the half-speed period: its log time, and the monotonic clock's time at that moment. */
+  /** When the half-speed period began: in log time (`#fromMs`), and by the monotonic clock (`#seenAtMs`). */
   #fromMs = 0;
   #seenAtMs = 0;
   /** The wall-clock time at the last call of `after`, in whole milliseconds. */

@@ -86,12 +86,12 @@ export interface EntryBuilder {
   /** Starts an entry at the log time `nowMs`. Returns `false` if pending entries must be applied first. */
   beginEntry(nowMs: number, wallMs: number): boolean;
   /**
-   * Executes a write whose session is stored in the shard `home`. The response, even an error, may depend on
-   * pending writes, so it must not be sent before the entry is committed. Returns `undefined` if the state
-   * machine will compute the response. Two responses mean that the write was rolled back and must run again:
-   * `LOCKED`, after locks are released, and `ON_DISK` (only with `mayMiss`), after the disk reads of
-   * `DiskReads.takeWait` have finished. Even a successful write may start disk reads for the rest of its
-   * pipeline.
+   * Executes a write whose session is in the shard `home`, and returns one of:
+   * - A response. Even an error may depend on pending writes, so send it only once the entry is committed.
+   * - `undefined`: the state machine will compute the response.
+   * - `LOCKED`: the write was rolled back. Run it again after locks are released.
+   * - `ON_DISK` (only with `mayMiss`): rolled back too. Run it again after `DiskReads.takeWait` has ended.
+   * A successful write may also start disk reads, for the rest of its pipeline.
    */
   execute(
     home: ShardId,
@@ -234,16 +234,17 @@ export class Executor implements EntryBuilder {
   }
 
   /**
-   * Serves a read under locks that the coordinator already holds, without a log entry (`Participant.read`).
-   * Returns `undefined` if the request must go through the write queue instead.
+   * Reads more of the keys that the coordinator has already locked, which needs no log entry. Returns
+   * `undefined` if the request needs new locks or data from the disk; it must then go through the write
+   * queue.
    */
   readLocked(request: LockKeys, logMs: number): WriteResponse | undefined {
     const takesLocks = request.needs.some(({ kind }) => kind !== "page" && kind !== "scan");
     try {
       if (takesLocks) return undefined;
       if (!this.#misses(request)) return this.#participant?.read(request, logMs);
-      // The data is not in memory. Discard this wait for the disk, because the write queue will park the
-      // request itself.
+      // The data is on disk. Do not wait for it here: the write queue will run the request again, and wait
+      // then.
       this.#deps.machine.data.disk!.takeWait();
       return undefined;
     } catch (error) {
@@ -259,10 +260,7 @@ export class Executor implements EntryBuilder {
     this.#participant = undefined;
   }
 
-  /**
-   * The earliest time at which `takeDueKeys` may find a key. The deletion of any key with an earlier deadline
-   * is already pending.
-   */
+  /** The earliest time at which `takeDueKeys` may find an expired key that is not being deleted yet. */
   get nextDeadline(): number {
     const { activeRestore, data } = this.#deps.machine;
     return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
@@ -380,15 +378,14 @@ export class Executor implements EntryBuilder {
   #executeRestore(request: RestoreData, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
     if (known !== undefined) return known;
-    // A restore needs an empty cluster. While keys are locked, a committed transaction across groups may
-    // still write them.
+    // A restore needs an empty cluster, and a transaction that holds locks may be about to write keys.
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
-    // A restore writes to the overlay directly, so the kept collections would become outdated.
+    // A restore bypasses the cache of decoded collections, which would become outdated.
     this.#transaction.forgetCollections();
     const outcome = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
     this.#log(stamp, outcome.response, encoder, outcome.revision);
-    // During a restore, collections may lack pages. Announce a `clear` to wake all blocked clients now. They
-    // repeat their commands, which the group refuses during the restore.
+    // Clients blocked in commands such as BLPOP must not read half-restored collections. Announcing a `clear`
+    // wakes them all now; they repeat their commands, and are refused.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(outcome.editedBytes);
@@ -397,13 +394,12 @@ export class Executor implements EntryBuilder {
 
   #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {
     const { machine, runner, log, limits } = this.#deps;
-    // A restore tracks its progress by the group's revision. A transaction across groups would raise that
-    // revision, so it is refused.
+    // A restore tracks its progress by the group's revision, so nothing else may change keys meanwhile.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
-    // At revision 0, the group would store its state in an older format that has no room for locks. An empty
-    // record raises the revision.
+    // Revision 0 means that the group still stores its state in an old format without locks. An empty record
+    // raises the revision, and so switches to the current format.
     if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({
@@ -553,7 +549,6 @@ export class Executor implements EntryBuilder {
   }
 }
 
-/** Whether the response means that the write was rolled back because of a lock or of data on disk. */
 export function mustRunAgain(response: unknown): boolean {
   return response === LOCKED || response === ON_DISK;
 }

@@ -8,7 +8,6 @@ import type { Call, WriteRequest } from "../../../protocol/messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { type DataWrite, mayAddData } from "../../data/requests.ts";
 
-/** A request that a group's write queue accepts. */
 export type GroupWrite = WriteRequest | CrossGroupWrite;
 
 /**
@@ -42,9 +41,9 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
 }
 
 /**
- * Whether a write may run while `WritePacer` holds back other writes. Opening a session and ending a
- * transaction across groups are urgent, because other requests wait for them. A blocking command such as
- * BLPOP is urgent too: if its client disconnected during the delay, the popped element would be lost.
+ * Whether a write is exempt from the pauses of `WritePacer`. Opening a session and ending a transaction
+ * across groups are, because other requests wait for them. So is a blocking command such as BLPOP: if its
+ * client disconnected during the pause, the popped element would be lost.
  */
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;
@@ -52,18 +51,18 @@ export function isUrgent(request: GroupWrite): boolean {
   try {
     return request.isPipeline === true && pipelineOf(request).ticket !== undefined;
   } catch {
-    // The executor reports a malformed call.
+    // The call is malformed. Let it through, so that the executor answers it with an error.
     return true;
   }
 }
 
-/** Whether a write must wait while its keyspace has no room. */
+/** Whether a write may add data, and so must wait while its keyspace is at its size limit. */
 export function needsRoom(write: DataWrite | Call, runner: Pick<CommandRunner, "beginsByAdding">): boolean {
   if (write.kind !== "call") return mayAddData(write);
   try {
     return !isUrgent(write) && runner.beginsByAdding(write);
   } catch {
-    // The executor reports a malformed call.
+    // The call is malformed. Let it through, so that the executor answers it with an error.
     return false;
   }
 }
