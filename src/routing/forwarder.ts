@@ -14,9 +14,8 @@ import { PendingRequest } from "./pending-requests.ts";
 import { WriteSession } from "./write-session.ts";
 
 export interface ForwarderLimits extends QueueLimits {
-  /** The interval between retries. */
   readonly retryMs: number;
-  /** The maximum size of the pending requests of all shards. A single request may exceed it. */
+  /** The maximum total size of the pending requests. A request that is alone may be larger. */
   readonly bytesMax: number;
 }
 
@@ -81,7 +80,7 @@ export class Forwarder {
     };
   }
 
-  /** See `Mode.answerAtOnce`. */
+  /** Returns the response if it is available synchronously. It is borrowed until the next engine call. */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     return this.#deps.modeOf((request as InKeyspace).keyspace).answerAtOnce(shard, request);
   }
@@ -111,10 +110,7 @@ export class Forwarder {
     );
   }
 
-  /**
-   * To be called when the shard's group has a new leader, so that its requests need not wait for the next
-   * retry.
-   */
+  /** Resends the group's waiting requests to its new leader, without waiting for the retry timer. */
   leaderChanged(shard: ShardId): void {
     for (const [mode, queues] of this.#queues) if (mode.hasLeader) queues[shard]?.leaderChanged();
   }

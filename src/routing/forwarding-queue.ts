@@ -21,7 +21,7 @@ const NEEDS_COORDINATOR =
 export interface QueueLimits {
   /** How long a request may wait for a node that accepts it. */
   readonly waitMs: number;
-  /** The maximum number of waiting requests in a queue, for each of its shards. */
+  /** A queue holds at most this many waiting requests, times the number of shards in its group. */
   readonly waitingMax: number;
   /** A node that was silent for this long counts as lost. */
   readonly silentMs: number;
@@ -34,22 +34,17 @@ export interface QueueDependencies {
   readonly network: Pick<PeerNetwork, "forward">;
   /** Whether the node counts as lost, although no other leader may be known yet. */
   readonly isSilent: (node: NodeId) => boolean;
-  /** Schedules `ForwardingQueue.retry` to run after a short delay. */
   readonly scheduleRetry: () => void;
   /** This node's session in a shard. The session outlives the queue. */
   readonly sessionOf: (shard: ShardId) => WriteSession;
   /** Replaces a queue whose group has split, and passes its waiting requests to the new queues. */
   readonly divide: (mode: Mode, queue: ForwardingQueue, waiting: readonly PendingRequest[]) => void;
-  /** Passes the final response to the caller. */
   readonly respond: (pending: PendingRequest, response: ClientResponse) => void;
 }
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
-/**
- * A request that is still unsent after this time counts as delayed: it is waiting for a leader, because
- * following a redirect or opening a session takes less time.
- */
+/** A request that is unsent after this time is assumed to be waiting for a leader to be elected. */
 const DELAYED_MS = 100;
 
 /**
@@ -288,7 +283,7 @@ export class ForwardingQueue {
     }
     if (session === 0) return;
     stamped.stamp = NO_SESSION;
-    // An immediate rejection may have replaced the request with a copy.
+    // If the request was rejected synchronously, `pending.request` may now be a copy with the stamp.
     (pending.request as typeof stamped).stamp = NO_SESSION;
   }
 
@@ -312,7 +307,7 @@ export class ForwardingQueue {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
     this.#finish(pending, response);
-    // The response may have freed a sequence number in the session's window for a waiting write.
+    // A session limits its unanswered writes, so this response may allow a waiting write to be sent.
     if (this.#waiting.length > 0) this.#scheduleSend();
   }
 
@@ -327,13 +322,12 @@ export class ForwardingQueue {
       case "SHUTTING_DOWN":
         return true;
       case "TOO_LATE":
-        // The write arrived after its timestamp limit (`causal-clock.ts`). A retry gets a new limit only if
-        // this node, and not the client, has set the limit.
+        // The leaderless write arrived after its time limit. If this node set the limit, a retry gets a new
+        // one. If the client set it, a retry would fail again.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // Retry if the caller cannot: either an earlier attempt may have been applied, or the write comes
-        // from a Redis client, which does not retry. Several nodes together may fill the queue of a leader,
-        // although each bounds its own writes.
+        // Retry if the caller cannot: an earlier attempt may have been applied, or the write comes from a
+        // Redis client, which does not retry.
         return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
@@ -349,8 +343,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Whether the failed attempt was a large step that may have blocked the coordinator until it lost its
-   * leadership. A retry would depose the next coordinator too.
+   * Whether the request is so large that executing it may have cost the coordinator its leadership, by
+   * delaying its heartbeats. A retry would do the same to the next coordinator.
    */
   #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
     const { clock, limits } = this.#deps;
@@ -358,8 +352,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Extends a request's waiting time after its first failure, because a slow attempt may have left no time
-   * for an election. The request gets half of `waitMs` from now, but at most twice `waitMs` in total.
+   * After a request's first failure, gives it at least `waitMs / 2` more, so that it can outlast an election.
+   * The total wait stays within `2 * waitMs`.
    */
   #allowForElection(pending: PendingRequest): void {
     if (pending.hasFailedBefore) return;

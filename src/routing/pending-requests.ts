@@ -9,13 +9,11 @@ export class PendingRequest {
   readonly shard: ShardId;
   request: ShardRequest;
   readonly sink: ReplySink;
-  /** The caller's request id. */
   readonly requestId: number;
   /** The memory that the request takes until it is answered. */
   readonly bytes: number;
   /** When the request began to wait. It expires `waitMs` later. */
   startedMs: number;
-  /** The arrival order within its queue. */
   order = 0;
   /**
    * The id of this node's session, and the write's sequence number in it. Both are 0 until a number is
@@ -23,14 +21,14 @@ export class PendingRequest {
    */
   session = 0;
   sequence = 0;
-  /** For a leaderless write, the timestamp limit that `Mode.sending` gave to the last attempt. */
+  /** For a leaderless write: the highest timestamp that a replica may give to its last attempt. */
   limit: number | undefined = undefined;
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
-  /** When the last attempt was sent. Set only if `isLargeStep` holds for the request. */
+  /** For a step with very many arguments: when its last attempt was sent. */
   largeSinceMs: number | undefined = undefined;
-  /** Whether the request has waited for a leader for `DELAYED_MS` or longer (see `forwarding-queue.ts`). */
+  /** Whether the request has waited for a leader. If so, it is cancelled if its client has disconnected. */
   isDelayed = false;
 
   constructor(
@@ -49,7 +47,7 @@ export class PendingRequest {
     this.startedMs = startedMs;
   }
 
-  /** See `ReplySink.withdraws`. */
+  /** Whether to cancel the request instead of sending it, because its client has disconnected. */
   get isWithdrawn(): boolean {
     return this.sink.withdraws?.(this.requestId, this.isDelayed) === true;
   }

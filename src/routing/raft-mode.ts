@@ -22,9 +22,7 @@ import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 /** Knows, or guesses, which node leads a shard. */
 export interface LeaderSource {
   leaderOf(shard: ShardId): NodeId | undefined;
-  /**
-   * Records that `node` does not lead the shard's group. `leader` is the node that it named instead, if any.
-   */
+  /** Records that `node` does not lead the shard's group. `leader` is the node that it named instead. */
   refused(shard: ShardId, node: NodeId, leader: NodeId | undefined): void;
   /** A node that may reach the shard's leader, when this node knows no leader. */
   relayFor(shard: ShardId): NodeId | undefined;
@@ -44,7 +42,6 @@ export interface RaftModeDependencies {
   readonly recordedGroupOf: (shard: ShardId) => ShardRange | undefined;
   /** Counts the requests that were answered with NOT_LEADER. */
   readonly stats: { redirected: number };
-  /** `host:port` of a member. */
   readonly addressOf: (node: NodeId) => string | undefined;
   /**
    * Returns a message that names the missing nodes if this node reaches no majority of the cluster, and
@@ -87,8 +84,8 @@ export class RaftMode implements Mode {
     const recorded = this.#deps.recordedGroupOf(shard) ?? shardRange(shard);
     const local = this.#deps.host.replicaOf(shard)?.shards;
     if (local !== undefined) return widthOf(local) < widthOf(recorded) ? local : recorded;
-    // A node that got a snapshot instead of the split's entry has the narrowed parent group, but no replica
-    // of the child. The child then begins where the local replicas end.
+    // This node has no replica for `shard`. It may still know of a split before the metadata does: for
+    // example, the metadata says shards 0-7, but the local replica has only 0-3. Then 4-7 are another group.
     for (let { first } = recorded; ; ) {
       const end = Math.min(this.#deps.host.replicaOf(first)?.shards.end ?? recorded.end, recorded.end);
       if (shard < end) return shardRange(first, end);
@@ -112,10 +109,7 @@ export class RaftMode implements Mode {
     return this.#deps.leaders.reachesMajority(shard) ? NO_LEADER : this.#withoutMajority();
   }
 
-  /**
-   * The error that names the missing nodes. It is cached for a moment, because many requests may fail at
-   * once.
-   */
+  /** Returns the error for a cluster without a majority. It is cached, as many requests may fail at once. */
   #withoutMajority(): ErrorResponse {
     const { clock, self, waitsFor } = this.#deps;
     const nowMs = clock.nowMs();
@@ -133,7 +127,7 @@ export class RaftMode implements Mode {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
     const { host, features } = this.#deps;
     if (leadsAlone(host.replicaOf(shard))) return false;
-    // Earlier versions reject a stamp on a write that returns the old value.
+    // Below feature level 3, leaders reject a write that has a session and returns the key's old value.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
 
@@ -151,8 +145,8 @@ export class RaftMode implements Mode {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
       return undefined;
     const { host } = this.#deps;
-    // While entries are being applied, a reply to a write may trigger the client's next read before the
-    // engine has that write. Such a read must take the normal path.
+    // While a replica applies entries, it replies to a write before the engine has stored it. The reply may
+    // trigger the client's next read, which would miss the write on this fast path.
     return host.isApplying ? undefined : host.replicaOf(shard)?.answerAtOnce(shard, request);
   }
 

@@ -156,15 +156,14 @@ export class Router implements RequestHandler {
     });
   }
 
-  /** The scans that wait to be started. */
   get queues(): readonly QueueStatus[] {
     return [this.#gathers.queue("waitingGathers"), this.#shardScans.queue("waitingShardScans")];
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     if (request.kind === "scan" && request.withTypes && !this.#deps.features.isActive("collections")) {
-      // Without collections, all keys are strings, and other nodes may not know `withTypes`. So drop the
-      // option.
+      // A cluster that does not support collections yet has only strings, and its older nodes may not know
+      // `withTypes`. So drop the option.
       this.execute({ ...request, withTypes: undefined }, sink, requestId, routing);
       return;
     }
@@ -186,10 +185,9 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Executes a request that another node has forwarded. That node may have learned of a new feature level or
-   * keyspace before this one, so this node skips the check of the level, and waits for the keyspace. If this
-   * node refused the first of several requests and then accepted the next ones, the requests would be
-   * executed out of order.
+   * Executes a request that another node has forwarded. The sender may know of a new feature level or
+   * keyspace before this node does. So the level is not checked, and the request waits for an unknown
+   * keyspace. Refusing it instead could let the sender's later requests overtake it.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
@@ -224,8 +222,8 @@ export class Router implements RequestHandler {
     const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is
-      // denied. Reply with the keyspace's error instead of the denial, so that the client retries.
+      // Permissions name keyspaces, so a request is also denied if this node cannot map its keyspace id to a
+      // name yet. In that case, reply with the error for the unknown keyspace, which the client retries.
       const hasId =
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||
@@ -238,7 +236,7 @@ export class Router implements RequestHandler {
       coordinator.toCoordinator(request as AtomicRequest, sink, requestId, routing);
       return;
     }
-    // The casts are safe: `RequestTo` is computed from the targets in the table.
+    // The casts are safe, because the type `RequestTo` is derived from `REQUEST_KINDS`.
     switch (REQUEST_KINDS[request.kind].target) {
       case "key": {
         const onKey = request as RequestTo<"key">;
@@ -282,15 +280,11 @@ export class Router implements RequestHandler {
     }
   }
 
-  /**
-   * Must be called when the cluster metadata has changed, because administration requests may wait for a
-   * change.
-   */
+  /** Wakes the administration requests that wait for a change of the cluster metadata. */
   metadataChanged(): void {
     this.#deps.administration.metadataChanged();
   }
 
-  /** See `Forwarder.leaderChanged`. */
   leaderChanged(shard: ShardId): void {
     this.#deps.coordinator.leaderChanged(shard);
   }
@@ -339,8 +333,8 @@ export class Router implements RequestHandler {
     const { keyspace, entries } = request;
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
-    // Leave it to the leader to check that the keys are in one group. Only the leader can tell a new batch
-    // from the retry of a batch that it executed before a split.
+    // The leader checks that the keys are in one group. This node cannot: the batch may be a retry that was
+    // executed before a split separated its keys, and must then get its stored response.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
@@ -384,8 +378,8 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Fetches each range from its leader, and never redirects. If a group has just split, the scan starts again
-   * with one request per shard.
+   * Scans each range on its leader, and merges the results. If a range spans groups because of a recent
+   * split, the scan starts again with one request per shard.
    */
   #gather(request: Scan, ranges: readonly ShardRange[], sink: ReplySink, requestId: number): void {
     const shards = ranges.reduce((sum, range) => sum + widthOf(range), 0);

@@ -13,8 +13,8 @@ import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // A MULTI block of the maximum size would exceed the limit of released nodes if the header of a pipeline
-  // were added.
+  // A pipeline adds a header, with which a MULTI block of the maximum size would be too large for older
+  // nodes.
   if (pipeline.bytes > CALL_BYTES_MAX) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
 }

@@ -21,7 +21,7 @@ export class WriteSession {
     return this.#id;
   }
 
-  /** The stamp for an attempt of a write. `session` may be an earlier session, which has expired. */
+  /** Returns the stamp to send with a write. A retry may still use a `session` that has expired. */
   stamp(session: number, sequence: number): SessionStamp {
     return {
       session,
@@ -37,7 +37,6 @@ export class WriteSession {
     this.#answered = new Uint8Array(SESSION_WINDOW_MAX);
   }
 
-  /** Called when the shard reports that the session `id` has expired. */
   expired(id: number): void {
     if (this.#id === id) this.#id = 0;
   }

@@ -9,7 +9,6 @@ import type { ServerLimits } from "../net/limits.ts";
  * bytes that it may send, its time, and its login attempts.
  */
 export class ClientIdentity {
-  /** Whether a password check is in progress. */
   isChecking = false;
   readonly #access: Access;
   readonly #connection: Pick<Connection, "remote" | "encryption">;
@@ -17,19 +16,13 @@ export class ClientIdentity {
   readonly #limits: ServerLimits;
   readonly #isCommand: boolean;
   #caller: Caller | undefined;
-  /**
-   * Whether `#caller` was determined with the cluster's users known. If not, it is determined again once they
-   * are.
-   */
+  /** `false` if `#caller` was chosen before this node knew the cluster's users, and must be chosen again. */
   #isSettled = false;
   #failures = 0;
   /** When the client must have authenticated, on the monotonic clock. */
   #deadlineMs = Number.POSITIVE_INFINITY;
 
-  /**
-   * `isCommand` is `true` for a Redis connection, which checks the permissions of each command before it
-   * sends requests.
-   */
+  /** `isCommand` is `true` for a Redis connection, which checks permissions by command, not by request. */
   constructor(
     access: Access,
     connection: Pick<Connection, "remote" | "encryption">,
@@ -84,7 +77,6 @@ export class ClientIdentity {
     return login.kind;
   }
 
-  /** Whether the connection must be closed because of too many failed logins. */
   get hasFailed(): boolean {
     return !this.#access.isOpen && this.#failures >= this.#limits.failedLoginsMax;
   }

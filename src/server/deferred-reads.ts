@@ -40,7 +40,7 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
     this.#expectedBytes -= bytes;
   }
 
-  /** The first deferred slot from `head` on. Slots are numbered from 0 to `mask`, then start again at 0. */
+  /** Returns the oldest deferred slot. Slots form a ring from 0 to `mask`, whose oldest slot is `head`. */
   first(head: number, mask: number): number {
     let best = mask;
     for (const slot of this.#deferred.keys()) best = Math.min(best, (slot - head) & mask);

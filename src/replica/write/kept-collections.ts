@@ -5,9 +5,7 @@ import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "./overlay.ts";
 
-/**
- * Collections with longer keys are not kept, because the memory limit of `KeptPages` does not allow for them.
- */
+/** Collections with longer keys are not cached, because the cache's memory limit ignores key sizes. */
 const KEY_BYTES_MAX = 512;
 
 /**
@@ -56,10 +54,7 @@ export class KeptCollections {
     byKey.set(decoded.name, decoded);
   }
 
-  /**
-   * Drops or updates the kept collections that a mutation from outside affects, such as that of DEL or
-   * EXPIRE.
-   */
+  /** Updates the cache for a mutation that the collection did not make itself, as with DEL or EXPIRE. */
   changed(mutation: Mutation, revision: number): void {
     const byKey = this.#collections?.get(keyspaceShardOf(mutation.shard, mutation.keyspace));
     if (byKey === undefined || byKey.size === 0) return;

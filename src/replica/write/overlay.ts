@@ -38,22 +38,21 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  * yet applied. Commands read through the overlay, so writes to one key need not wait for each other's commit.
  * That is safe because an entry commits only after all earlier entries.
  *
- * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads
- * from it. So writes that read nothing, or read only kept collections, do not pay for the indexes. A rollback
- * simply discards them.
+ * The overlay is a list of mutations. It is indexed by key and by page only when a command reads from it, so
+ * writes that read nothing do not pay for the indexes.
  */
 export class Overlay {
   readonly #data: StoredKeys;
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
-  /** By `keyspaceShardOf`. */
+  /** The pending keys of each keyspace shard. */
   readonly #index = new Map<number, PendingKeyspace>();
   #pages: PendingPages | undefined;
   /** How many mutations `#index` and `#pages` include. */
   #indexed = 0;
   #pagesIndexed = 0;
-  /** Buffers for edited values. They are reused whenever the index is emptied. */
+  /** Buffers for edited values. All of them become free for reuse when `#index` is cleared. */
   readonly #buffers = new BufferPool();
   /** The revision of the last mutation that gave a key a deadline or pages. */
   #dependentsRevision = 0;

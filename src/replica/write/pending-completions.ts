@@ -28,7 +28,7 @@ export class PendingCompletions {
     }
   }
 
-  /** See `SessionTable.lookup`. */
+  /** Returns the response to a retried write whose first attempt is executed but not applied yet. */
   lookup(home: ShardId, { session, sequence }: SessionStamp): WriteResponse | undefined {
     const known = this.#sessions.get(hashOf(home, session));
     if (known === undefined || sequence > known.highestSequence) return undefined;

@@ -35,7 +35,7 @@ export class Proposal implements ResponseReceiver {
   readonly term: Term;
   /** When the first request arrived. */
   readonly startedMs: number;
-  /** See `EntryEncoder.commands`. */
+  /** The entry's log commands, if they could be kept, so that the leader need not decode its own entry. */
   readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];
@@ -93,7 +93,6 @@ export class Proposal implements ResponseReceiver {
 export class ProposalQueue {
   readonly #queue: Proposal[] = [];
 
-  /** The number of waiting requests. */
   waiting = 0;
 
   /** The number of waiting requests that count toward the limit of the queue. */

@@ -47,7 +47,7 @@ type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 interface QueuedWrite extends WaitingWrite {
   readonly home: ShardId;
   request: GroupWrite;
-  /** A copy, because the forwarder reuses the object in the request. */
+  /** A copy of `request.stamp`, which the forwarder resets right after it has sent the request. */
   readonly stamp: SessionStamp;
   readonly bytes: number;
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
@@ -58,11 +58,9 @@ interface QueuedWrite extends WaitingWrite {
 }
 
 /**
- * How far the log time of an idle group may lag behind the leader's clock before the leader logs an empty
- * entry. `EXPIRY_LAG_MS` applies while keys wait to expire. The leader deletes most expired keys at the next
- * tick, but keys from before feature level 3 are not in the expiry index, so a stale read may find them for
- * `EXPIRY_LAG_MS` after their deadline. `IDLE_LAG_MS` applies otherwise. That lag only makes the engine keep
- * the expired keys of other groups for longer.
+ * An idle leader logs an empty entry when log time is this far behind its clock. The shorter lag applies if
+ * the group has keys with deadlines, because a stale read may return an expired key until log time passes its
+ * deadline. Otherwise, the lag only makes the engine keep other groups' expired keys for longer.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -116,8 +114,8 @@ export class WriteQueue {
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /**
-   * No write is executed until the entry at this index is applied. The executor did not produce that entry,
-   * so the overlay (`overlay.ts`) lacks its effects, and a write would not see them.
+   * Writes wait until the entry at this index is applied. They could not see that entry's effects earlier,
+   * because the overlay holds only the effects of writes that this leader has executed.
    */
   #barrier: LogIndex = INDEX_ZERO;
   /** The index of this term's last entry that deletes expired keys. */
@@ -154,9 +152,8 @@ export class WriteQueue {
   }
 
   /**
-   * To be called about once a second, on followers too. While the log is ahead of the wall clock, log time
-   * advances at half speed (`EntryClock`). Followers track that advance, so that a new leader can continue
-   * from it.
+   * Call about once a second, also on followers. It keeps the clock for log time running, so that a follower
+   * that becomes the leader continues from the right time even if the log is ahead of its wall clock.
    */
   followLogTime(): void {
     this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
@@ -173,7 +170,7 @@ export class WriteQueue {
     return this.#queue.length > 0 || parked.hasReady || (parked.count > 0 && !this.#core.acceptsProposals);
   }
 
-  /** Whether the queued writes wait for entries to be applied. */
+  /** Whether the queued writes must wait until earlier log entries are applied. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
@@ -183,7 +180,6 @@ export class WriteQueue {
     return this.#queuedBytes >= this.#deps.limits.entryBytesMax;
   }
 
-  /** Whether further writes must be refused. */
   get isFull(): boolean {
     const admitted = this.#proposals.waiting + this.#queue.length + this.#parked.count;
     return (
@@ -197,10 +193,7 @@ export class WriteQueue {
     return this.#proposals.waiting + this.#queue.length + this.waitingForLocks + this.#parked.count;
   }
 
-  /**
-   * The number of queued and proposed requests that are not exempt from the queue's limit
-   * (`WaitingWrite.isExempt`).
-   */
+  /** The number of waiting requests that count toward the queue's length limit. */
   get limitedCount(): number {
     return this.#proposals.limitedCount + countLimited(this.#queue) + this.#parked.limitedCount;
   }
@@ -209,7 +202,7 @@ export class WriteQueue {
     return this.#locked?.count ?? 0;
   }
 
-  /** See `Executor.readLocked`. */
+  /** Reads keys that the coordinator has locked. Returns `undefined` if the request must be queued. */
   readLocked(request: LockKeys): ClientResponse | undefined {
     this.#followTerm();
     return this.#deps.executor!.readLocked(request, this.#state.logTimeMs);
@@ -237,8 +230,8 @@ export class WriteQueue {
       missedRuns: 0,
       isUrgent: undefined,
     };
-    // A request for a session goes to the front. Its sender holds back writes until the session is open, and
-    // they would otherwise wait for the length of the queue twice.
+    // `openSession` skips the queue. Its sender holds back writes until the session is open, so those writes
+    // would otherwise wait twice: for `openSession` to pass the queue, and then to pass it themselves.
     if (request.kind === "openSession") this.#queue.splice(this.#executed, 0, write);
     else this.#queue.push(write);
   }
@@ -266,7 +259,7 @@ export class WriteQueue {
     }
   }
 
-  /** Whether `proposeExpiry` may find expired keys. Only on the leader. */
+  /** Whether a key may have expired. Call it only on the leader. */
   get hasDueKeys(): boolean {
     this.#followTerm();
     const deadline = this.#deps.executor?.nextDeadline ?? Number.POSITIVE_INFINITY;
@@ -297,7 +290,7 @@ export class WriteQueue {
     return executor.nextDeadline <= timeMs;
   }
 
-  /** Whether `proposeEviction` has work. Only on the leader. */
+  /** Whether this node is the leader and must evict keys because of a keyspace's size limit. */
   get mustEvict(): boolean {
     if (this.#eviction === undefined || this.#deps.sizeLimits!.isEmpty || !this.#core.acceptsProposals)
       return false;
@@ -377,7 +370,6 @@ export class WriteQueue {
     return next?.index === index && next.term === term ? next.commands : undefined;
   }
 
-  /** To be called after entries were applied. */
   applied(): void {
     if (this.#term === undefined) return;
     this.#followTerm();
@@ -434,8 +426,8 @@ export class WriteQueue {
   }
 
   /**
-   * Chooses the builder of the next entry. `legacy` logs commands in the format of earlier versions, and is
-   * chosen only while `executor` has no unapplied entry.
+   * Chooses who builds the next entry. `legacy` writes the log format of earlier versions. It can take over
+   * only when all entries that `executor` has built are applied.
    */
   #nextExecutor(): EntryBuilder {
     const { executor, legacy } = this.#deps;
@@ -461,7 +453,7 @@ export class WriteQueue {
     return count;
   }
 
-  /** `next`: the position of the following write in the queue. */
+  /** `next` is the index of the write that follows `write` in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
     let wait = this.#parked.waitBefore(write) ?? this.#deps.executor!.lackingRoomFor(request)?.waitForRoom();
@@ -477,7 +469,7 @@ export class WriteQueue {
     if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
     else if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
-      // Store a copy, because the write may return to the queue while the original is still in it.
+      // Store a copy: the original stays in the queue, with its response, until this entry is built.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
   }
@@ -504,9 +496,7 @@ export class WriteQueue {
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
-  /**
-   * Returns the next write to execute. While `WritePacer` holds back writes, urgent writes move to the front.
-   */
+  /** Returns the next write. While writes are throttled, urgent ones such as `openSession` go first. */
   #first(): QueuedWrite | undefined {
     if (this.#deps.pacer?.isHolding) {
       for (const write of this.#queue) write.isUrgent ??= isUrgent(write.request);
@@ -517,8 +507,8 @@ export class WriteQueue {
   }
 
   /**
-   * Whether the write may run in this turn. Only Redis calls are limited by the turn's time budget. Writes of
-   * the binary protocol are short, so they do not wait for the scripts of other groups.
+   * Whether the write may run in this turn. Once the turn's time budget is spent, Redis calls wait for the
+   * next turn. Other writes still run, because they are short.
    */
   #mayRun(write: QueuedWrite | undefined): boolean {
     const { budget, pacer } = this.#deps;

@@ -69,20 +69,20 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  /** To be set after `begin` if the keyspace is full. `expectRoom` calls it before it throws. */
+  /** Set after `begin` if the keyspace is at its size limit. Called whenever the limit refuses a command. */
   onRefusal: (() => void) | undefined;
-  /** To be set after `begin` if the keyspace has a size limit. See `lacksRoom`. */
+  /** Set after `begin` if the keyspace has a size limit: the bytes that are left below the limit. */
   roomBytes = Number.POSITIVE_INFINITY;
   /**
-   * To be set after `begin` if an import has made the group read-only. A step may then write only after it
-   * has changed an import mark, which identifies the step as part of the import.
+   * Set after `begin` if the group is a read-only copy that `flotilla import` keeps up to date. Only the
+   * import may write then. It identifies itself by calling `setImportMark` first.
    */
   isReadOnlyCopy = false;
   #hasChangedMark = false;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;
   readonly #kept: KeptCollections;
-  /** The hashes of the pages that the transaction has written. */
+  /** The hashes of the pages written so far, so that a page counts only once toward the size limit. */
   #writtenPages: Set<number> | undefined;
   #logMs = 0;
   #revision = 0;
@@ -91,10 +91,7 @@ export class WriteTransaction implements Transaction {
   /** The positions in the overlay of the transaction's first mutation and of its savepoint. */
   #start = 0;
   #savepoint = 0;
-  /**
-   * The logged and the edited bytes of the commands before the savepoint. The next four fields count the
-   * bytes since the savepoint.
-   */
+  /** The `#saved` fields count the bytes written before the savepoint, and the others those after it. */
   #savedLoggedBytes = 0;
   #savedEditedBytes = 0;
   #loggedBytes = 0;
@@ -135,7 +132,7 @@ export class WriteTransaction implements Transaction {
     this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
   }
 
-  /** Starts the next transaction, whose writes get `revision`. See `GroupScope.begin`. */
+  /** Starts the next transaction, whose writes get `revision`. Without `layout`, it uses only `home`. */
   begin(
     home: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -189,9 +186,7 @@ export class WriteTransaction implements Transaction {
     return shards.size === 0 ? undefined : { revision: this.finalRevision, shards: [...shards] };
   }
 
-  /**
-   * The total bytes of the values and pages that this transaction edits. The overlay may hold copies of them.
-   */
+  /** The total size of the values and pages that this transaction edits. */
   get editedBytes(): number {
     return this.#savedEditedBytes + this.#editedBytes + this.#pageBytes;
   }
@@ -297,11 +292,11 @@ export class WriteTransaction implements Transaction {
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
     this.#countEdit(entry, after);
-    // Start from an empty value. The key may be stored but expired, and replicas apply a splice without
-    // checking deadlines.
+    // For a missing key, write an empty value first. An expired value may still be stored, and replicas would
+    // otherwise apply the splice to that value.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value from before feature level 3 is not in the expiry index. After this write it counts as a new
-    // value, which is assumed to be in the index, so add it now.
+    // A value written before feature level 3 is missing from the expiry index. The splice gives it a new
+    // revision, which marks it as indexed, so add it to the index now.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -370,8 +365,7 @@ export class WriteTransaction implements Transaction {
 
   clear(shard: ShardId): void {
     this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
-    // In a transaction across groups, each participant ends the import itself. The coordinator would first
-    // have to fetch the import marks.
+    // Emptying a shard ends an import into it. In a transaction across groups, the participants do that.
     if (this.keyspace === undefined && this.scope.isOneGroup) this.endImport(shard);
   }
 
@@ -385,8 +379,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Deletes the import mark of a shard that a client has emptied, as with FLUSHDB, so that the import cannot
-   * continue on missing data.
+   * Deletes the position that `flotilla import --follow` has stored in the shard. Called when a client
+   * empties the shard (FLUSHDB), so that the import cannot resume with its earlier keys missing.
    */
   endImport(shard: ShardId): void {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
@@ -428,8 +422,7 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
-    // Kept collections are edited in place and cannot be rolled back, so drop them. Later commands decode
-    // them again.
+    // Cached collections are edited in place and cannot be rolled back, so drop them.
     if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
     this.#writtenPages = undefined;
@@ -476,8 +469,8 @@ export class WriteTransaction implements Transaction {
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
-    // A key counter reads the old value when the entry is applied, and a disk read at that point would delay
-    // the whole group. So read the value now, when only this write has to wait.
+    // If the keys of this shard are counted, applying the write will read the old value. A disk read at that
+    // point would delay the whole group, so load the value now, when only this write has to wait.
     const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
     if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
@@ -512,17 +505,17 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Like `add`, but leaves the kept collections alone. A collection uses this for its own mutations, whose
-   * result it already holds.
+   * Adds a mutation without invalidating the cache of decoded collections. A collection logs its own changes
+   * this way, because its cached form already includes them.
    */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
-    // Check only after adding the mutation. `rollBack` drops the collections that were edited in place only
-    // if there is a mutation to undo.
+    // Throw only after adding the mutation. The caller may have edited a cached collection, and `rollBack`
+    // clears that cache only if it finds a mutation to undo.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
-    // Compact only at twice the limit, or a transaction near the limit would compact after every write.
-    // `reserve` enforces the exact limit at the end of the command.
+    // `#compact` removes overwritten mutations. It runs only at twice the size limit, or a transaction near
+    // the limit would run it after every write. `reserve` checks the exact limit after the command.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
 

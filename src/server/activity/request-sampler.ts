@@ -20,14 +20,14 @@ export interface Sample {
   readonly command: string;
   readonly keyspace: KeyspaceId | undefined;
   readonly keys: readonly SampledKey[];
-  /** The sample keeps every `stride`th key of the request. */
+  /** `keys` holds every n-th key of the request, where n is `stride`. */
   readonly stride: number;
-  /** The number of requests that the sample stands for. A connection sets it to 0 to withdraw the sample. */
+  /** The number of requests that the sample stands for. Set to 0 if the request is redirected or denied. */
   weight: number;
 }
 
 export interface SampledKey {
-  /** The first `KEY_BYTES_MAX` bytes, as `nameOfBytes` returns them. */
+  /** The key as a Latin-1 string, truncated to `KEY_BYTES_MAX` bytes. */
   readonly name: string;
   /** The hash of the whole key, if `name` is truncated. */
   readonly hash: number | undefined;
@@ -35,13 +35,13 @@ export interface SampledKey {
 
 const WINDOW_MS = 60_000;
 /**
- * Each sampled key costs one credit, and so does a request without keys. The interval doubles when the credit
- * is used up, and is halved when it reaches `CREDIT_MAX`. Either way, the credit then starts from the middle.
+ * Sampling has a budget of credits: one per sampled key, or per request without keys. At 0 credits, the node
+ * halves its sampling rate, and at `CREDIT_MAX` doubles it. The credit then restarts at half the maximum.
  */
 const CREDIT_MAX = 128;
 /**
- * Each second adds this minimum plus the sampling interval to the credit. So a quiet node, whose interval is
- * small, earns less: there the cost of sampling would be a larger share of the CPU time.
+ * The credit earned per second is the minimum plus the sampling interval, up to the maximum. So a quiet node,
+ * whose interval is small, samples less, and sampling stays a small share of its CPU time.
  */
 const CREDIT_PER_SECOND_MIN = 4;
 const CREDIT_PER_SECOND_MAX = 64;
@@ -57,7 +57,7 @@ export class RequestSampler {
   #secondStartedMs: number;
   #credit = CREDIT_MAX;
 
-  /** `random` must not be the node's own source: drawing from that would change the runs of the simulator. */
+  /** The sampler needs its own `random`, so that sampling does not change the course of a simulation. */
   constructor(random: Random, nowMs: number) {
     this.#random = random;
     this.#secondStartedMs = nowMs;
@@ -67,7 +67,6 @@ export class RequestSampler {
     return this.#samples;
   }
 
-  /** Whether to record the current request. */
   isDue(): boolean {
     if (--this.#countdown > 0) return false;
     this.#drawCountdown();

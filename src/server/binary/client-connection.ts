@@ -35,7 +35,6 @@ import { ClientIdentity } from "../client-identity.ts";
 import { type DeferrableRequest, DeferredReads, isDeferrable } from "../deferred-reads.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
 
-/** What a client connection needs from its node. */
 export interface ClientConnectionParts {
   readonly env: Pick<Env, "clock" | "log">;
   readonly handler: RequestHandler;
@@ -72,10 +71,7 @@ const TOO_MANY_WATCHES = errorResponse(
   `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
 );
 
-/**
- * `DeferredReads` expects request slots (see `#ids`) that wrap around at a mask. Those of a binary connection
- * never wrap, so the mask is as large as possible.
- */
+/** `DeferredReads` wraps request numbers around at a mask. With this mask, they never wrap. */
 const SLOT_MASK = 0x7fff_ffff;
 /** The value in `#ids` for a request that was answered. */
 const ANSWERED = -1;
@@ -109,7 +105,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   /** The client's id of the request that subscribed to the topology; -1 without a subscription. */
   #subscription = -1;
   #knownView: number | undefined;
-  /** A write that waits for the `WriteGate`. No other request ever waits for an earlier one. */
+  /** A write that waits because the node has too many bytes of writes in flight (`WriteGate`). */
   #blocked: Frame | undefined;
 
   constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
@@ -159,10 +155,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return this.#blocked === undefined;
   }
 
-  /**
-   * The handler knows a request by its slot, not by the client's id. So a client that used one id twice gets
-   * two responses with that id.
-   */
+  /** `slot` is the request's index in `#ids`, which holds the id that the client chose. */
   reply(slot: number, response: ClientResponse): void {
     if (this.#ids[slot] === ANSWERED) return;
     const read = this.#reads[slot];
@@ -308,8 +301,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   #refusalOf(request: ClientRequest): ErrorResponse | undefined {
     const { kind } = request;
-    // A client must not claim that a change is forwarded: a forwarded change holds password hashes, and its
-    // rules are not validated again.
+    // A forwarded user change skips validation and carries password hashes, so only a node may send one.
     if (kind === "changeUser" && request.forwarded) {
       return errorResponse("BAD_REQUEST", "only nodes forward a changeUser");
     }

@@ -22,9 +22,7 @@ import { GroupMap, ONE_GROUP } from "./group-map.ts";
 
 export type RedirectMode = "forward" | "moved";
 
-/**
- * The maximum age of the cached topology. It is cached because fetching it costs more than routing a command.
- */
+/** The maximum age of the cached topology. Fetching it for every command would be too expensive. */
 const AGE_MS_MAX = 10;
 
 /** The topology that this node knows, cached so that a command can look at it without waiting. */
@@ -44,8 +42,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * Returns `undefined` while the node starts, or has joined and does not know the shards yet. An empty list
-   * of slots would make cluster clients forget every node that they know.
+   * Returns `undefined` until this node knows the shards. An empty topology would not do, because it would
+   * make Redis Cluster clients forget all nodes.
    */
   topology(): Topology | undefined {
     const nowMs = this.#clock.nowMs();
@@ -75,7 +73,6 @@ export class ClusterMap implements ReplySink {
       this.#groups = new GroupMap(shards.length, groups);
   }
 
-  /** The address of `node` for clients. */
   endpointOf(node: NodeId): { readonly host: string; readonly port: number } | undefined {
     const address = this.#topology?.nodes.find(({ id }) => id === node)?.address;
     return address === undefined ? undefined : parseAddress(address);
@@ -95,8 +92,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * Returns the error `MOVED` or `CROSSSLOT` if this node should not serve the command. `readsStale` is set
-   * after READONLY, and lets this node serve reads of a group in which it is only a follower.
+   * Returns `MOVED` or `CROSSSLOT` if this node should not serve the command. After READONLY (`readsStale`),
+   * a follower serves reads too.
    */
   redirectOf(command: Command, args: Arguments, readsStale: boolean): string | undefined {
     // A script is forwarded instead of redirected, because the leader may not have the script in its cache.

@@ -91,7 +91,7 @@ export class FeedReader {
         if (response.kind === "value" && !this.#isStopped) {
           if (response.value !== undefined && response.value.length > 0)
             this.#take(new Uint8Array(response.value), node);
-          // The handler must not be called from within its own response.
+          // Poll again at the end of the turn, so that the handler is not reentered while it responds.
           clock.endOfTurn(() => this.#ask(node, () => {}));
         } else {
           this.#asked.delete(node);
@@ -128,10 +128,7 @@ export class OtherFeeds<Filter> {
     }
   }
 
-  /**
-   * Answers a poll of another node, and creates the feed at the first poll. `greet` returns the data of the
-   * first response.
-   */
+  /** Answers a poll of another node. The first poll creates the feed, and gets the result of `greet`. */
   answer(
     { name, content }: RedisClients,
     sink: ReplySink,

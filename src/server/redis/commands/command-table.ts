@@ -1,5 +1,3 @@
-/** All Redis commands, and how one is found by the name that a client sent. */
-
 import { assert } from "../../../lib/assert.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
@@ -61,10 +59,7 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands("server", [], [aclCommand(() => NAMED_COMMANDS, findCommand)]),
 ];
 
-/**
- * All commands and subcommands that ACL rules can name. The entry of a command with subcommands stands for
- * its HELP subcommand.
- */
+/** All commands and subcommands that ACL rules can name. `client`, for example, stands for CLIENT HELP. */
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [
   command,
   ...command.subcommands.values(),
@@ -86,7 +81,6 @@ for (const command of COMMANDS) {
 }
 const NAME_BYTES_MAX = Math.max(...COMMANDS.map(({ name }) => name.length));
 
-/** Finds a command by its name in upper or lower case. */
 export function findCommand(name: Uint8Array): Command | undefined {
   if (name.length > NAME_BYTES_MAX) return undefined;
   const entry = BY_HASH.get(hashOf(name));
@@ -95,8 +89,7 @@ export function findCommand(name: Uint8Array): Command | undefined {
 
 /** The error for an unknown command. It ends with a space, as in Redis. */
 export function unknownCommand(sent: Arguments): string {
-  // The error shows 128 characters of arguments, and each argument takes at least three, so 64 arguments are
-  // enough.
+  // Only 128 characters of the arguments are shown, for which 64 arguments are more than enough.
   const args = withoutMarkedSecrets(sent.slice(0, 64));
   const name = shownText(args[0]!);
   let shown = "";
@@ -117,14 +110,12 @@ export function isHttp(name: Uint8Array): boolean {
   return isSameWord(POST, name) || isSameWord(HOST, name);
 }
 
-/** A case-insensitive hash of a command's name. */
 function hashOf(name: Uint8Array): number {
   let hash = name.length;
   for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + (name[i]! | 0x20)) | 0;
   return hash;
 }
 
-/** Compares without regard to case. `lower` is in lower case. */
 function isSameWord(lower: Uint8Array, word: Uint8Array): boolean {
   if (lower.length !== word.length) return false;
   for (let i = 0; i < lower.length; i++) {

@@ -17,8 +17,8 @@ import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The work that a script is charged for a command with an `answer`. Commands such as PUBSUB CHANNELS can be
- * expensive, so the charge is large enough to make the `WorkMeter` check the time limit.
+ * The work, in bytes, that a script is charged for a command such as PUBSUB CHANNELS. These commands can be
+ * slow, so the charge is high enough to trigger a check of the script's time limit.
  */
 const ANSWER_BYTES = 256 * 1024;
 
@@ -67,10 +67,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
   });
 }
 
-/**
- * Lets scripts call a command that has an `answer` function, which replies from the node's own state. In a
- * MULTI block, such a command runs on the client's node instead; see `mixed-block.ts`.
- */
+/** Lets scripts call a command that replies from the node's own state, such as PUBSUB CHANNELS. */
 function withAnswers(command: Command, server: ServerContext): Command {
   const { answer } = command.row;
   if (answer !== undefined) {

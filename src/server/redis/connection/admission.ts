@@ -136,10 +136,7 @@ export class Admission {
     else this.reject(error);
   }
 
-  /**
-   * Creates the `PendingCommand`. For ordering, a script or a MULTI block counts as a read or write of every
-   * key in its group.
-   */
+  /** For ordering, a script or MULTI block is treated as if it used every key of its group. */
   #describe(command: Command, args: Arguments): PendingCommand {
     const { transaction, watched } = this.#client;
     const pending = new PendingCommand(command, args);

@@ -4,7 +4,6 @@ import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Clock, Env } from "../../../env/env.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 
-/** A command in flight on a connection. */
 interface GuardedCommand {
   readonly client: ReplySink & { fail(position: number, error: unknown): void };
   readonly position: number;
@@ -47,8 +46,9 @@ export class CommandGuard {
           else command.hasResult = true;
           callback(id, response);
         };
-        // Withdraw only a write, and only while none of the command's requests has succeeded, or the command
-        // would be applied in part. A read is never withdrawn, because other clients may share it.
+        // If the client has left, its unsent write may be cancelled. That is not allowed once another request
+        // of the command has succeeded, or the command would be applied in part. A read is never cancelled,
+        // because other clients may share it.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
           !command.hasResult &&

@@ -14,15 +14,10 @@ import type { PendingCommand } from "./pending-command.ts";
 const SETS_STATE =
   /^(select|auth|hello|multi|watch|read(only|write)|monitor|[ps]?subscribe|client\|(setname|setinfo|reply|tracking|caching))$/;
 
-/**
- * The errors after which another attempt may succeed: those with a temporary code, and `CpuLimitExceeded`.
- */
+/** Matches the error replies after which another attempt may succeed. */
 const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|ERR the command ran for more than) /;
 
-/**
- * Whether the command sets the connection's state, and needs something that the starting node does not know
- * yet.
- */
+/** Whether a command such as AUTH or SELECT must wait for a starting node to load users or databases. */
 export function awaitsStart(
   { access, isLoading }: ServerContext,
   container: Command,
@@ -41,8 +36,8 @@ function logsIn(name: string, args: Arguments): boolean {
 }
 
 /**
- * To be called when a command has failed. Keeps later commands from running without the state that it should
- * have set.
+ * Called when a command has failed. If SELECT, AUTH or the like failed temporarily, closes the connection, so
+ * that later commands do not run in the wrong database or as the wrong user.
  */
 export function guardState(
   context: CommandContext,
@@ -54,8 +49,8 @@ export function guardState(
     context.quit();
     return;
   }
-  // Closing the connection is not safe here, because the client could reconnect and send the rest of its
-  // transaction without WATCH. Watch the keys without a token instead, so that EXEC fails.
+  // After a failed WATCH, make the next EXEC fail, by watching the keys without a token. Closing the
+  // connection is not safe: the client could reconnect and send the rest of its transaction without WATCH.
   const { database, watched } = context;
   for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

@@ -57,8 +57,8 @@ export class Dispatcher implements ReplySink {
   );
   #isFlushScheduled = false;
   /**
-   * Set once a command was withdrawn because its client has left. The later commands must not run either,
-   * since they may depend on it.
+   * Set once an unsent command was cancelled because the client disconnected. The later commands must not run
+   * either, since they may depend on the cancelled one.
    */
   #hasWithdrawn = false;
 
@@ -76,7 +76,7 @@ export class Dispatcher implements ReplySink {
     return this.#readOrder.isRepeating;
   }
 
-  /** Whether a read that is sent now is likely to overtake an earlier one, and so to run twice. */
+  /** Whether a read sent now is likely to overtake an earlier read. `ReadOrder` would then repeat it. */
   get mayRepeatRead(): boolean {
     const { clock, overtakenAtMs, isDiskCold } = this.#client.server;
     return !this.#replies.isEmpty && (clock.nowMs() - overtakenAtMs < OVERTAKEN_LATELY_MS || isDiskCold());
@@ -115,8 +115,8 @@ export class Dispatcher implements ReplySink {
   };
 
   /**
-   * See `ReplySink.withdraws`. A blocking command is withdrawn even if it was not delayed, because the
-   * element that it pops would be lost without a client to receive it.
+   * Whether to cancel an unsent write because the client has disconnected. A write that has waited for a
+   * leader (`isDelayed`) is cancelled. So is a command such as BLPOP, whose popped element would be lost.
    */
   withdraws(position: number, isDelayed: boolean): boolean {
     if (!this.#client.connection.hasLeft) return false;
@@ -127,7 +127,6 @@ export class Dispatcher implements ReplySink {
     return true;
   }
 
-  /** Called when a command has written its reply. */
   replied(pending: PendingCommand, error: string | undefined): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
@@ -140,13 +139,12 @@ export class Dispatcher implements ReplySink {
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
     if (!this.#scheduler.hasPipeline || this.#isFlushScheduled) return;
-    // The replica may still be in the middle of replying, and must not be reentered. So send the next
-    // pipeline later.
+    // Send the next pipeline at the end of the turn, so that a replica is not reentered while it replies.
     this.#isFlushScheduled = true;
     guard.later(this.flush);
   }
 
-  /** See `CommandContext.translate`, and `ScatterGather` for `expectedBytes`. */
+  /** Sends a command as requests of the binary protocol. `expectedBytes` estimates the size of a response. */
   sendParts(translate: Translate, args: Arguments, position: number, expectedBytes = 0): void {
     const client = this.#client;
     const pending = this.#replies.pendingAt(position);
@@ -205,8 +203,7 @@ export class Dispatcher implements ReplySink {
     const { position } = exec;
     new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
       const command = commandIn(findCommand(args[0]!)!, args);
-      // Forget the request of EXEC, because the local command may send its own request under the same
-      // position.
+      // Forget EXEC's request, because the local command may send its own under the same position.
       exec.pipeline = undefined;
       exec.read = undefined;
       this.#guard(position, () => command.run!(this.#client, args, position));
@@ -284,15 +281,15 @@ export class Dispatcher implements ReplySink {
     if (error === "TOO_LARGE") return this.#resendRefused(pending, pipeline);
     if (error !== "CROSS_SHARD") return false;
     if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
-      // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a
-      // read of the leader.
+      // The first atomic read of several shards must stop the group from splitting ("pin" it). Only the
+      // leader can do that, so send the read there.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
-      // A split that this node does not know of may have separated the keys. Use the coordinator, or else
-      // send one request per shard: both work without knowing the new groups.
+      // A split that this node does not know of may have separated the keys. The coordinator can execute the
+      // command anyway, and so can one request per shard.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
@@ -300,8 +297,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Handles a request that has exceeded a size limit, and returns `false` if the error is final. The first
-   * command is retried alone, because its success must not depend on the other commands of its pipeline.
+   * Retries the first command of a request that got TOO_LARGE. It goes alone, since the other commands may
+   * have caused the error. Returns `false` if a retry cannot help.
    */
   #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
     if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
@@ -364,8 +361,8 @@ export class Dispatcher implements ReplySink {
       else this.#wait(first, blocked, replies[0]!);
       return;
     }
-    // The leader has executed nothing, for example because it lacks the text of a script. Send the pipeline
-    // again, with the texts.
+    // No replies means that the leader has executed nothing, for example because it does not know a script.
+    // Send the pipeline again, this time with the source of its scripts.
     if (replies.length === 0) {
       if (first.blocking !== undefined && connection.hasLeft) connection.finish();
       else server.guard.later(() => this.#sendCall(pipeline, true));
@@ -411,15 +408,14 @@ export class Dispatcher implements ReplySink {
       node: cluster.self,
       client: id,
       leadership: () => {
-        // The command is repeated when the returned string changes. Include the coordinator, because a new
-        // one does not know the blocked clients that its predecessor was about to register.
+        // A blocked command is sent again when this string changes, because a new leader or coordinator may
+        // not know that the client is waiting.
         const used = pending.plan === "coordinated" ? [COORDINATOR_SHARD, ...own] : own;
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
-      // A blocked read is woken while a replica applies an entry, so it must be repeated later. A blocked
-      // write on the leader's own node is woken while the leader builds an entry. It is repeated at once, and
-      // so joins that entry.
+      // A blocked read is woken while the replica applies an entry and cannot be reentered, so the read runs
+      // later. A blocked write runs at once, so that it can join the entry that the local leader is building.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();
@@ -454,9 +450,8 @@ export class Dispatcher implements ReplySink {
   }
 
   #failPipeline(pipeline: readonly PendingCommand[], response: ClientResponse): void {
-    // If the pipeline certainly had no effect, its reads are sent again: a node that rejects writes may still
-    // serve them. After an unknown outcome they fail too, because a repeated read could see a write that
-    // followed it in the pipeline.
+    // If the pipeline certainly had no effect, retry its reads: a node that rejects writes may still serve
+    // them. Otherwise the reads fail too, because a retried read could see a later write of the pipeline.
     const retriesReads =
       pipeline.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     const reads = retriesReads ? pipeline.filter(({ writes }) => !writes) : [];

@@ -19,39 +19,31 @@ export class PendingCommand {
   /** The command, or its subcommand if the arguments name one. */
   readonly command: Command;
   readonly args: Arguments;
-  /** The first key among the arguments. */
   readonly key: Uint8Array | undefined;
   /** All keys among the arguments, if the command can have several. */
   readonly keys: readonly Uint8Array[] | undefined;
   /** The position in the connection's `ReplyQueue`. It is also the id of the command's request. */
   position = 0;
   startedMs = 0;
-  /** For a write that the `WriteGate` counts: when it was admitted, and its size. */
+  /** For a write: when the node's `WriteGate` let it through, and its size. */
   admittedMs: number | undefined = undefined;
   admittedBytes = 0;
   isDone = false;
   plan: Plan = "local";
 
-  /** `isReadOnly` and `access` follow from `command`. For scripts and EXEC, `Admission` adjusts them. */
   isReadOnly: boolean;
   access: Access;
   /** For a script or EXEC, the key by which it is routed. The step may use any key in that key's group. */
   homeKey: Uint8Array | undefined = undefined;
-  /**
-   * Whether a script or EXEC may also use keys outside the group of `homeKey`, which only its execution
-   * reveals.
-   */
+  /** Whether a script or EXEC might use keys outside the group of `homeKey`. */
   mayLeaveGroup = false;
   /** The Raft group of the keys, computed on first use by `Scheduler.groupOf`. */
   group: number | undefined = undefined;
-  /**
-   * How the command is sent; see `Route` in `scheduler.ts`. It is `undefined` while no `ConflictTracker`
-   * tracks the command.
-   */
+  /** How the command is sent. `undefined` until the scheduler tracks the command's keys. */
   route: "direct" | "queued" | "coordinated" | undefined = undefined;
   /**
-   * Whether the command goes to the coordinator only to stay behind an earlier command that spans groups. If
-   * it exceeds a limit of the coordinator, its own group executes it.
+   * Whether the command has keys in only one group, but goes to the coordinator so that it cannot overtake an
+   * earlier command there. If it is too large for the coordinator, it is sent to its own group after all.
    */
   isGuest = false;
   /** The hashes of all keys, computed when a `ConflictTracker` first needs them. */
@@ -64,11 +56,11 @@ export class PendingCommand {
   bytes = 0;
   scripts = NO_SCRIPTS;
 
-  /** How the response to a native request becomes the reply. */
+  /** How to convert the response into a Redis reply, if the command was not sent as a step. */
   shape: Shape | undefined = undefined;
   /** All commands of the call or query in flight. Set only on the first of them. */
   pipeline: readonly PendingCommand[] | undefined = undefined;
-  /** A request that is repeated later if its value does not fit into the output. */
+  /** The read request, kept so that it can be sent again if the output has no room for its value. */
   read: ReadRequest | undefined = undefined;
   orderedRead: OrderedRead | undefined = undefined;
   /** Set for a command that may block, once it is sent. */
@@ -98,10 +90,7 @@ export class PendingCommand {
     return this.command.isBlocking && (this.command.row.mayBlock?.(this.args) ?? true);
   }
 
-  /**
-   * Whether this is a read of several keys, such as MGET, which can be sent again in parts if it fails as a
-   * step.
-   */
+  /** Whether this is a read such as MGET, which can be retried as separate requests if it fails as a step. */
   get isDivisibleRead(): boolean {
     return this.isReadOnly && this.keys !== undefined && this.command.translate !== undefined;
   }

@@ -48,9 +48,7 @@ export const PIPELINE_BYTES_MAX = 1024 * 1024;
 interface Admitted {
   readonly command: Command;
   readonly args: Arguments;
-  /** Set if the command can have several keys. */
   readonly keys: readonly Uint8Array[] | undefined;
-  /** Set for scripts and EXEC. */
   readonly homeKey?: Uint8Array | undefined;
 }
 
@@ -76,7 +74,7 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.execute !== undefined) return "step";
   // SCAN and KEYS read page by page.
   if (command.row.keys === undefined && !command.isWrite) return "parts";
-  // FLUSHDB has no keys, and so uses all groups.
+  // A write without keys, such as FLUSHDB, affects all groups. An empty list of keys expresses that.
   const used = command.row.keys === undefined ? [] : keys;
   if (used !== undefined && groups.groupOfKeys(used) === SEVERAL_GROUPS)
     return planAcrossGroups(pending, connection);
@@ -85,9 +83,8 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
   if (command.row.touchesKeys) return "step";
-  // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the
-  // result of a call names that record. A large write stays native anyway, because a call limits the size of
-  // a write and its reply together.
+  // CLIENT TRACKING with NOLOOP must recognize the client's own writes, and only a step's result identifies
+  // the write. A large write is not made a step, because it might exceed the size limit of a call.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
   // On its own, a SET takes an eighth less CPU time as a native request than as a step, and it does not wait
@@ -108,10 +105,7 @@ export function hasCoordinator(connection: Pick<Connection, "database" | "server
   return sendsPipelines(connection) && connection.server.features.isActive("coordinator");
 }
 
-/**
- * Whether a step may use keys of several groups. A script or a MULTI block that names no keys may use any
- * key, so the connection must order it with the commands of all groups.
- */
+/** Whether a step may use keys of several groups. A script or MULTI block without keys may use any group. */
 function spansGroups(
   { command, keys, homeKey }: Admitted,
   connection: Connection,
@@ -126,9 +120,8 @@ function spansGroups(
 }
 
 /**
- * The plan of a command such as MGET or MSET whose keys span groups. The command stays atomic where possible.
- * It is divided into parts for a Redis Cluster client, which expects no atomicity across slots, and for a
- * stale read, which is not atomic anyway.
+ * Plans a command such as MGET or MSET whose keys span groups. It stays atomic where possible. A Redis
+ * Cluster client or a stale read expects no atomicity, and gets the plan `parts` (separate requests).
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";
@@ -137,10 +130,7 @@ function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   return connection.server.keyEvents.wantsMisses ? "coordinated" : "doubleRead";
 }
 
-/**
- * Plans a command with `translate` when `sendsPipelines` is false. The command is sent in parts, except that
- * at feature level 2 a read of several keys in one group becomes a step.
- */
+/** Plans a command such as GET or MGET for a leaderless keyspace, or for a cluster below feature level 3. */
 function planWithoutPipelines(pending: Admitted, { database, server }: Connection, groups: GroupMap): Plan {
   const { command, keys = [] } = pending;
   if (database?.mode === "quorum" || !server.features.isActive("calls") || command.isWrite) return "parts";
@@ -149,10 +139,7 @@ function planWithoutPipelines(pending: Admitted, { database, server }: Connectio
     : "parts";
 }
 
-/**
- * Whether the command is within the limits of one step. A larger one is divided, so that other clients are
- * served meanwhile.
- */
+/** Whether the command has few enough keys and bytes to run as one atomic step. */
 function fitsIntoStep({ args, keys = [] }: Admitted): boolean {
   return keys.length <= BATCH_KEYS_MAX && sizeOfStep(args) <= CALL_BYTES_MAX;
 }

@@ -16,14 +16,13 @@ export interface OrderedRead {
 }
 
 /**
- * The maximum number of dropped reads that each reply sends again. Repeated reads may overtake each other
- * again, so repeating all at once could take quadratic time. With this limit, the number in flight doubles
- * with each round trip while they stay in order.
+ * A read that overtakes an earlier read is sent again. Each reply triggers at most this many repeats: if all
+ * were sent at once, they could overtake each other again and again, which takes quadratic time.
  */
 const REPEATS_PER_REPLY = 2;
 /**
- * The number of dropped responses at which the connection stops taking new commands. Some overtaking is
- * useful: while one read waits for the disk, the later reads fetch their own data.
+ * The connection takes no new commands while this many reads must be repeated because they overtook an
+ * earlier read. Some overtaking is useful: while one read waits for the disk, later reads load their data.
  */
 const DROPPED_MAX = 256;
 
@@ -48,8 +47,9 @@ export class ReadOrder {
   }
 
   /**
-   * Inserts a read in the order of positions, and not of sending. A read from a `GroupQueue` may be sent
-   * after later reads. Waiting for those would deadlock, because their replies wait for its reply.
+   * Inserts a read into its group's list, in the order in which the client sent the commands. Sorting by send
+   * time could deadlock: a read that was queued would wait for later reads, whose replies must follow its
+   * own.
    */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
     let previous = this.#newest[group];

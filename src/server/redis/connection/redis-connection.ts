@@ -245,8 +245,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
     if (reads !== true) return false;
-    // Even a read-only function may change its library's variables. So wait while `ReadOrder` is likely to
-    // run the function twice.
+    // A read that overtakes an earlier one is run a second time. Wait while that is likely, because even a
+    // read-only function may change its library's variables.
     return (
       (isReadOnly && this.#dispatcher.mayRepeatRead) || !this.server.functions.isReadyFor(args, this.#resume)
     );
@@ -291,8 +291,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   retryReads(): void {
-    // If the client has closed its side or the node is stopping, close the connection without waiting for its
-    // blocked command.
+    // If the client has closed its side or the node is stopping, do not wait for a command such as BLPOP.
     if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
       this.server.blocked.remove(this.id);
       this.connection.finish();

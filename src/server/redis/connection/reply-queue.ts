@@ -71,7 +71,6 @@ export class ReplyQueue {
   #errorsBefore = 0;
   #lengthBefore = 0;
 
-  /** Set by `capture`. */
   #captured: { readonly position: number; readonly take: (reply: Uint8Array) => void } | undefined;
 
   /** Whether a long reply is partly written. Meanwhile, pushed messages wait in `#pushes`. */
@@ -79,7 +78,6 @@ export class ReplyQueue {
   #pushes: Uint8Array[] = [];
   #pushedBytes = 0;
 
-  /** `ended` is called when a command has written its reply. */
   constructor(
     connection: BufferedConnection,
     deps: ReplyQueueDependencies,
@@ -95,7 +93,7 @@ export class ReplyQueue {
     return this.#length === 0;
   }
 
-  /** Whether the next command may use `writer` without taking a position. */
+  /** Whether the next reply may be written straight to `writer`, because no earlier reply is pending. */
   get isPassThrough(): boolean {
     return this.#length === 0 && this.#mode === "on";
   }
@@ -113,14 +111,14 @@ export class ReplyQueue {
     return (this.#head + this.#length) & POSITION_MASK;
   }
 
-  /** Takes the next position. */
+  /** Reserves the next position in the order of replies, and returns it. */
   add(pending?: PendingCommand): number {
     if (this.#length === this.#ring.length) this.#grow();
     const position = this.nextPosition;
     this.#length++;
     const entry = this.#entry(position);
     entry.pending = pending;
-    // As in Redis, the confirmation of a subscription counts as a message.
+    // CLIENT REPLY OFF and SKIP do not suppress the confirmations of (UN)SUBSCRIBE, as in Redis.
     entry.isSuppressed = this.#mode !== "on" && !pending?.command.name.endsWith("subscribe");
     if (this.#mode === "skip") this.#mode = "on";
     return position;
@@ -145,10 +143,7 @@ export class ReplyQueue {
     this.#entry(position).isSuppressed = mode !== "on";
   }
 
-  /**
-   * Passes the next reply at `position` to `take` instead of the client. The position then awaits another
-   * reply.
-   */
+  /** Diverts the next reply at `position` to `take`. The client still awaits a reply at that position. */
   capture(position: number, take: (reply: Uint8Array) => void): void {
     this.#captured = { position, take };
   }
@@ -216,7 +211,7 @@ export class ReplyQueue {
     this.end(position);
   }
 
-  /** Replies with a list. A long one is written in parts, by `continueList`. */
+  /** Replies with a list. A long list is written in parts, as the client reads it. */
   list(position: number, list: LongReply): void {
     const isWhole = list.isShort || this.#captured?.position === position;
     if (isWhole || !this.#awaitsReply(position) || !this.#isWanted(position)) {
@@ -250,14 +245,14 @@ export class ReplyQueue {
     this.end(this.#head);
   }
 
-  /** See `CommandContext.reserve`. */
+  /** Reserves memory for a reply, or releases it if `bytes` is negative. Returns `false` over the limit. */
   reserve(bytes: number): boolean {
     this.#reservedBytes += bytes;
     const unreadBytes = this.#connection.unreadBytes + this.#earlyBytes;
     return bytes <= 0 || this.#reservedBytes + unreadBytes <= this.#deps.limits.gatherBytesMax;
   }
 
-  /** Sends a message between two replies. */
+  /** Sends an out-of-band message, such as a published one. It never interrupts a reply. */
   push(message: Uint8Array): void {
     const connection = this.#connection;
     if (connection.isClosed) return;
@@ -274,19 +269,19 @@ export class ReplyQueue {
   }
 
   /**
-   * Called with each response to `read`. Returns `true` if the value does not fit into the output;
-   * `repeatReads` then repeats the read later.
+   * Returns `true` if the output has no room for `value`, the result of `read`. The caller must then drop the
+   * value, and `repeatReads` sends the read again later.
    */
   defers(position: number, read: ReadRequest, value: Uint8Array | undefined): boolean {
     this.#deferred.answered(position);
     const mustWait = value !== undefined && !this.#hasRoom(position) && this.#isWanted(position);
     if (mustWait) this.#deferred.defer(position, read, value.length);
-    // Even a response that writes no reply frees the room that was reserved for it.
+    // This response may have freed reserved room, so let the flush try the deferred reads again.
     if (!this.#deferred.isEmpty) this.#connection.queueFlush();
     return mustWait;
   }
 
-  /** Sends the deferred reads whose values fit now. */
+  /** Sends again the reads whose values were dropped because the output was full, while there is room. */
   repeatReads(send: (read: ReadRequest, position: number) => void): void {
     while (!this.#deferred.isEmpty) {
       const position = this.#deferred.first(this.#head, POSITION_MASK);

@@ -1,4 +1,3 @@
-/** Builds the requests of a connection. */
 import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import { coordinated } from "../../../../protocol/client/coordinated.ts";
@@ -56,8 +55,7 @@ export function callOf(
     cursor: isReadOnly && !isDivisibleRead && !isCoordinated ? cursor : undefined,
     bytes,
   };
-  // Only the leader coordinates, and tracks watched keys and waiters. So these reads go to it even after
-  // READONLY.
+  // Reads across groups, blocking reads and reads under WATCH need the leader, even after READONLY.
   const needsLeader =
     isCoordinated || blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
   const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
@@ -66,8 +64,8 @@ export function callOf(
 }
 
 /**
- * Returns the request with which to repeat a read whose `result` was dropped. A query that has run is marked,
- * so that statistics and MONITOR do not see it twice.
+ * Returns the request to send when a read must be repeated. If `result` shows that the query has already run,
+ * the request is marked as a repeat, so that statistics and MONITOR count the query only once.
  */
 export function repeated({ server }: Client, request: ReadRequest, result: Uint8Array): ReadRequest {
   const { pipeline } = request as LocalCall;
@@ -77,10 +75,7 @@ export function repeated({ server }: Client, request: ReadRequest, result: Uint8
   return repetition;
 }
 
-/**
- * Builds a request of one step, for a local command that needs one. The request is a query if `consistency`
- * is given, and otherwise a call. `replyIn` reads the response.
- */
+/** Builds a request with a single step: a query if `consistency` is given, and otherwise a call. */
 export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
   const pipeline = {
     database: undefined,
@@ -98,10 +93,7 @@ export function replyIn(response: ClientResponse): Uint8Array | string {
   return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
 }
 
-/**
- * Whether a reply is a RESP error. A watch token may also begin with a minus, but does not end with a line
- * feed.
- */
+/** Whether a reply is a RESP error. The line feed tells it from a WATCH token that begins with "-". */
 export function isError(reply: Uint8Array): boolean {
   return reply[0] === 0x2d && reply.at(-1) === 0x0a;
 }
@@ -126,8 +118,8 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // READONLY makes reads stale, with two exceptions. A scan or a count covers shards of which this node may
-  // have no replica. A client with CLIENT TRACKING could cache a stale value after its invalidation.
+  // After READONLY, reads may use this node's possibly stale replica. Scans and counts may not, because this
+  // node may lack some shards. Nor may a client with CLIENT TRACKING, which would cache the stale value.
   if (
     readsStale &&
     client.tracker === undefined &&

@@ -52,16 +52,15 @@ export class Scheduler {
   readonly #queued: ConflictTracker;
   #coordinated: ConflictTracker | undefined;
   /**
-   * How many commands in the coordinator's queue really span groups. Other commands may join the queue only
-   * while there is such a command. Without this rule, a chain of dependent single-group commands could keep
-   * using the coordinator forever.
+   * The number of commands in the coordinator's queue that span groups. Single-group commands may join that
+   * queue only while this is above 0, or a chain of them could keep using the coordinator forever.
    */
   #spanning = 0;
   /** The direct reads that span groups. */
   #spanningReads: Set<PendingCommand> | undefined;
   /**
-   * `#mayLeave` counts the pending direct and queued commands with `mayLeaveGroup`. All of them were sent to
-   * the group `#soleGroup`.
+   * `#mayLeave` is the number of pending scripts and EXECs that may use keys outside their own group. While
+   * it is above 0, the connection sends commands only to that group, `#soleGroup`.
    */
   #mayLeave = 0;
   #soleGroup = 0;
@@ -98,9 +97,8 @@ export class Scheduler {
   }
 
   /**
-   * Returns how to send the connection's next command, or `undefined` if it must wait. `groups` is the map
-   * that it was planned with, and `isLast` says that no input follows it. Do not call this while `hasBarrier`
-   * is true.
+   * Returns how to send the connection's next command, or `undefined` if it must wait. `isLast` is true if no
+   * more input is buffered. Must not be called while `hasBarrier` is true.
    */
   routeOf(next: PendingCommand, groups: GroupMap, isLast: boolean): Route | undefined {
     const isAlone = this.#replies.isEmpty;
@@ -167,7 +165,7 @@ export class Scheduler {
     this.#waitingBytes += pending.bytes;
   }
 
-  /** See `GroupQueue.take`. */
+  /** Takes the next pipeline from a queue that is ready to send. */
   takePipeline(): readonly PendingCommand[] {
     const queue = this.#ready.pop()!;
     const groups = this.#client.server.cluster.groupsOf(this.#client.database);
@@ -176,7 +174,7 @@ export class Scheduler {
     return pipeline;
   }
 
-  /** See `GroupQueue.putBack`. */
+  /** Requeues the commands that the leader has not executed. Call it before the executed ones reply. */
   putBack(rest: readonly PendingCommand[]): void {
     for (const { bytes } of rest) this.#waitingBytes += bytes;
     this.#queues[this.#queueIndexOf(rest[0]!)]!.putBack(rest);
@@ -201,8 +199,8 @@ export class Scheduler {
   }
 
   /**
-   * Starts tracking the lone command in flight, because another command has arrived. A write that could have
-   * been queued becomes its queue's pipeline in flight.
+   * A command that was sent with no other command pending is not tracked. This method starts tracking it when
+   * a second command arrives. A write is recorded as if its queue had sent it.
    */
   #adopt(lone: PendingCommand): void {
     this.#lone = undefined;
@@ -219,8 +217,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` and a pending command go to different groups, although one of them may use undeclared keys
-   * of the other's group.
+   * Whether `next` must wait because of a script or EXEC that may use keys outside its own group. Such a
+   * command must not be in flight together with a command for another group.
    */
   #mayMeetInOtherGroup(next: PendingCommand): boolean {
     if (this.#mayLeave > 0) return this.groupOf(next) !== this.#soleGroup;
@@ -244,9 +242,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` could overtake a direct write of the same key. A leader may reject the first write and
-   * accept the second. If the responses are then lost, the forwarder retries both, and the first write takes
-   * effect after the second.
+   * Whether `next` is a write of a key for which an unqueued write is in flight. Retries could then apply the
+   * two writes in the wrong order.
    */
   #mayOvertakeWrite(next: PendingCommand): boolean {
     const mayBeRetried = next.writes && this.#client.database?.mode !== "quorum";
@@ -274,9 +271,8 @@ function goesToGroups({ route }: PendingCommand): boolean {
 }
 
 /**
- * Whether the coordinator may execute a command that does not need it. The coordinator's limits are lower
- * than those of a group, so it must not get commands such as LRANGE and RENAME, which may read whole
- * collections.
+ * Whether a single-group command is small enough to go through the coordinator, whose size limits are lower
+ * than a group's. LRANGE and RENAME, for example, are not, because they may read whole collections.
  */
 function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
   if (plan === "local" || plan === "parts") return false;

@@ -10,14 +10,13 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * Returns an error if one atomic step may not use all `keys`. They must share a shard for a Redis Cluster
- * client, and also if the database has several groups below feature level 4. The leader checks again, because
- * this node may not know of a split yet.
+ * Returns an error if the keys of an atomic step must be in one shard, but are not. That rule applies to
+ * Redis Cluster clients, and to databases with several groups below feature level 4. The leader checks again,
+ * because this node may not know of a split yet.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
-  // A leaderless keyspace refuses every atomic step with its own error. `OTHER_SHARD` would mislead there,
-  // because a hash tag would not help.
+  // Skip a leaderless keyspace: it refuses all atomic steps, and its own error explains that better.
   if (database?.colocated || database?.mode === "quorum" || keys.length < 2) return undefined;
   const { shards, cluster } = server;
   if (shards === 0) return LOADING;

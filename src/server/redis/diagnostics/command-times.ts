@@ -6,7 +6,6 @@ import type { Command } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { Settings } from "./settings.ts";
 
-/** The statistics of one command. */
 export interface CommandCount {
   calls: number;
   /** The number of error replies. */
@@ -28,7 +27,6 @@ export function percentile({ calls, histogram }: CommandCount, percent: number):
   return 2 ** Math.max(0, exponent);
 }
 
-/** A slow command, as SLOWLOG returns it. */
 export interface SlowCommand {
   readonly id: number;
   readonly startedSeconds: number;
@@ -61,19 +59,14 @@ const EXPONENT_MAX = 31;
  * of the connection.
  */
 export class CommandTimes {
-  /** The number of commands that were answered. */
   total = 0;
-  /**
-   * How many of the keys that GET, MGET and STRLEN have read existed (`hits`), and how many did not
-   * (`misses`).
-   */
+  /** How many keys that GET, MGET and STRLEN have read were found, and how many were missing. */
   hits = 0;
   misses = 0;
   /** Connections of any protocol that were refused because too many were open. */
   rejectedConnections = 0;
   /** The highest memory use that INFO has reported. */
   memoryPeakBytes = 0;
-  /** The number of error replies by their code. */
   readonly errors = new Map<string, number>();
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
   readonly #settings: Settings;
@@ -91,7 +84,6 @@ export class CommandTimes {
     this.#settings = settings;
   }
 
-  /** The counts of the command `name`, for a caller that counts many calls. */
   countOf(name: string): CommandCount {
     let count = this.#counts.get(name);
     if (count === undefined) {
@@ -136,7 +128,6 @@ export class CommandTimes {
     }
   }
 
-  /** Counts a call without adding it to the slow log. */
   count(name: string, microseconds: number, hasFailed: boolean): void {
     const count = this.countOf(name);
     this.total++;
@@ -153,13 +144,11 @@ export class CommandTimes {
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 
-  /** Counts the read of a key as a hit or a miss. */
   lookedUp(exists: boolean): void {
     if (exists) this.hits++;
     else this.misses++;
   }
 
-  /** Sorted by name. */
   get counts(): readonly (readonly [name: string, count: CommandCount])[] {
     return [...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1));
   }
