@@ -41,31 +41,32 @@ import type { SentinelOptions } from "./redis/sentinel/sentinel.ts";
 import { receiveInvalidations } from "./redis/tracking/invalidation-sender.ts";
 
 export interface Server {
-  /** Rejects with a `ListenError`. Called once. */
+  /** Opens the main port. Call it only once. Rejects with a `ListenError`. */
   listen(host: string, port: number): Promise<Listener>;
   /** Opens a further port, whose clients share the limits of the main port. Rejects with a `ListenError`. */
   listenFor(protocol: ClientProtocol, host: string, port: number): Promise<Listener>;
   /** The number of open connections of clients and peers. */
   readonly connections: number;
-  /** The number of connections whose next write waits at the `WriteGate`. */
+  /** The number of connections that are paused because the node has too many bytes of writes in flight. */
   readonly waitingWriters: number;
-  /** Answers a request of a client or of another node about the Redis clients of this node. */
+  /** Answers a request about this node's Redis clients, such as another node's CLIENT LIST or CLIENT KILL. */
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void;
-  /** Serves the Redis protocol on a connection in memory. The caller reports the connection's events. */
+  /**
+   * Serves the Redis protocol without a socket, for commands that arrive by HTTP. The caller passes the bytes
+   * to the returned object.
+   */
   serveRedis(connection: Connection, preset: RedisPreset): ServerConnection;
   /**
    * Closes the connections that must end, for example after a deadline. A timer also calls this periodically.
    */
   sweep(): void;
-  /** Receives the events of the keys whose group this node leads. */
+  /** Collects keyspace notifications, such as `expired`, for the keys whose group this node leads. */
   readonly keyEvents: EventSource;
-  /** Whether a client has set `maxmemory`, which has no effect. */
+  /** Whether a client has run CONFIG SET maxmemory. The node accepts this setting but ignores it. */
   readonly ignoresMaxmemory: boolean;
-  /** Executes Redis commands on the replicas of this node. */
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */
   readonly commandCounts: CommandTimes["counts"];
-  /** Samples the requests of the clients of all protocols. */
   readonly sampler: RequestSampler;
   /** How full the server's queues are: unfinished requests and unread replies. */
   readonly queues: readonly QueueStatus[];
@@ -84,7 +85,7 @@ export interface ServerParts {
   readonly peers: PeerAcceptor;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
-  /** How Redis commands reach the node that leads their keys. The default is `forward`. */
+  /** Whether a command for another node's keys is forwarded (the default) or answered with a MOVED error. */
   readonly redirect?: RedirectMode;
   readonly resetFunctionVariables?: boolean | undefined;
   readonly sentinel: SentinelOptions;
@@ -93,11 +94,11 @@ export interface ServerParts {
    */
   readonly requiresTls?: () => boolean;
   /**
-   * Limits the CPU time of the commands that run on the client's node, and sends the node's heartbeats during
-   * long ones.
+   * Limits the CPU time of commands that this node runs itself. During a long command, it also keeps the
+   * node's heartbeats going.
    */
   readonly work: WorkMeter;
-  /** See `DiskReads.isCold`. */
+  /** Whether a read has recently missed the operating system's page cache. */
   readonly isDiskCold: () => boolean;
 }
 
@@ -114,7 +115,6 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   readonly #feed: TopologyFeed;
   readonly #clientParts: ClientConnectionParts;
   readonly #connections = new Map<Connection, ServerConnection>();
-  /** The connections that belong to clients. */
   readonly #clients = new Set<Connection>();
   /** The connections whose protocol is not known yet, oldest first. */
   readonly #handshakes = new Set<Connection>();
@@ -130,7 +130,6 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
    * connections of peers are being closed.
    */
   #phase: "serving" | "stopping" | "leaving" | "stopped" = "serving";
-  /** When the current phase of stopping ends. */
   #deadlineMs = 0;
   readonly #stopped = Promise.withResolvers<void>();
 
@@ -332,8 +331,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   #acceptFor(protocol: ClientProtocol, connection: Connection): void {
     const { connectionsMax, handshakesMax } = this.#parts.limits;
     if (this.#phase !== "serving") connection.finish();
-    // Clients of this port may use only half of the `handshakesMax` spare connections. The rest is left for
-    // peers.
+    // `handshakesMax` connections are allowed beyond `connectionsMax`. Clients of this port may take only
+    // half of them, so that peers can still connect.
     else if (this.#clients.size >= connectionsMax + handshakesMax / 2 || !this.#makeRoom()) {
       this.#refuse(connection, protocol.refusal());
     } else {
@@ -377,7 +376,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     this.#refusals = 0;
   }
 
-  /** From now on `owner` handles what happens on `connection`. */
+  /** Makes `owner` the handler of the connection's events. */
   #add(connection: Connection, owner: ServerConnection): ServerConnection {
     connection.state = owner;
     this.#handshakes.delete(connection);

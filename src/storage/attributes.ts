@@ -42,7 +42,7 @@ export function valueKind(expiresAt: number, revision: number, isCollection: boo
   );
 }
 
-/** Whether the kind has a revision or the collection flag, which need table format 3. */
+/** Whether an entry with this kind byte has a revision or is a collection. Both need table format 3. */
 export function isExtended(kind: number): boolean {
   return kind > KIND_MASK;
 }
@@ -52,7 +52,7 @@ export function isExpiring(kind: number): boolean {
   return (kind & KIND_MASK) === KIND_PUT_EXPIRING;
 }
 
-/** Whether the engine hides and drops a value of this kind at its time of expiry. */
+/** Whether the engine itself expires a value with this kind byte. It never expires one with a revision. */
 export function expiresByItself(kind: number): boolean {
   return (kind & ~COLLECTION_FLAG) === KIND_PUT_EXPIRING;
 }
@@ -66,12 +66,11 @@ export function hasExpired(attributes: Readonly<Attributes>, now: number): boole
   return attributes.expiresAt !== 0 && attributes.expiresAt <= now && attributes.revision === 0;
 }
 
-/** Length of the encoded attributes. */
 export function attributeBytes(kind: number): number {
   return (isExpiring(kind) ? EXPIRY_BYTES : 0) + (kind >> REVISION_BYTES_SHIFT);
 }
 
-/** Writes the attributes that `kind` announces, and returns the offset after them. */
+/** Encodes a value's attributes, and returns their end offset. `kind` says which ones to write. */
 export function writeAttributes(
   bytes: Uint8Array,
   start: number,
@@ -95,7 +94,7 @@ export function writeAttributes(
   return end;
 }
 
-/** Reads the attributes that `kind` announces into `out`, and returns the offset after them. */
+/** Decodes a value's attributes into `out`, and returns their end offset. `kind` says which are present. */
 export function readAttributes(bytes: Uint8Array, start: number, kind: number, out: Attributes): number {
   let at = start;
   out.expiresAt = 0;
@@ -125,7 +124,6 @@ function revisionBytes(revision: number): number {
   return revision < 2 ** 32 ? 4 : revision < 2 ** 40 ? 5 : revision < 2 ** 48 ? 6 : 7;
 }
 
-/** Reads a number of up to three bytes. */
 function readShort(bytes: Uint8Array, at: number, length: number): number {
   if (length === 0) return 0;
   return bytes[at]! | (length > 1 ? bytes[at + 1]! << 8 : 0) | (length > 2 ? bytes[at + 2]! << 16 : 0);

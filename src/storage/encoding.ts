@@ -58,7 +58,6 @@ export class GrowingBytes {
     this.bytes = new Uint8Array(capacity);
   }
 
-  /** Makes room for `more` bytes; the content stays. */
   reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;

@@ -12,8 +12,8 @@ export const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER;
 export const NO_BYTES = new Uint8Array(0);
 
 /**
- * One version of a key. The key and the value are given as offsets into arrays, so that moving a cursor
- * allocates nothing. The cursor's next move may overwrite `keyBytes`, and the move after that `valueBytes`.
+ * One version of a key. A cursor reuses one `Entry`, so that moving allocates nothing. The key's bytes are
+ * valid until the cursor's next move, and the value's bytes for one move longer.
  */
 export class Entry implements Attributes {
   keyBytes: Uint8Array = NO_BYTES;
@@ -31,9 +31,8 @@ export class Entry implements Attributes {
 }
 
 /**
- * Whether a read finds nothing, given the newest entry of the key that is visible to it. This is so if the
- * entry is a tombstone, has expired at `now`, or is older than a range tombstone over the key.
- * `coveringSequence` is the sequence number of that range tombstone, or 0 if there is none.
+ * Whether `entry` is a tombstone, has expired at `now`, or is deleted by a range tombstone.
+ * `coveringSequence` is the sequence number of the newest range tombstone over the key, or 0 for none.
  */
 export function isGone(entry: Entry, coveringSequence: number, now: number): boolean {
   return entry.tombstone || entry.sequence < coveringSequence || hasExpired(entry, now);
@@ -67,7 +66,6 @@ export function compareEntries(a: Entry, b: Entry): number {
   return order !== 0 ? order : b.sequence - a.sequence;
 }
 
-/** Compares an entry's key with `key`. */
 export function compareEntryKey(entry: Entry, key: Uint8Array): number {
   return compareRanges(entry.keyBytes, entry.keyStart, entry.keyEnd, key, 0, key.length);
 }

@@ -28,7 +28,7 @@ import { Table } from "./table/table.ts";
 import type { TableCache } from "./table/table-cache.ts";
 import { ValueCache } from "./value-cache.ts";
 
-/** A seek counts as this many gets: searching one more table costs a seek 1.5 µs, and a get 0.2 µs. */
+/** A seek counts as this many gets, because searching a table takes 1.5 µs in a seek and 0.2 µs in a get. */
 const GETS_PER_SEEK = 8;
 
 export class Levels {
@@ -40,10 +40,6 @@ export class Levels {
   #version = new Version(NO_TABLES);
   /** The largest sequence number in any table so far, including tables that were removed. */
   #largestSequence = 0;
-  /**
-   * The number of reads in level 0 at which `#readsDone` is called; see `afterReadsOfLevel0`. Each seek
-   * lowers this number by `GETS_PER_SEEK`.
-   */
   #readsDueAt = Number.POSITIVE_INFINITY;
   #readsDone = (): void => {};
 
@@ -53,7 +49,9 @@ export class Levels {
     this.change(tables, []);
   }
 
-  /** The tables by level. The same object until the next change. */
+  /**
+   * The tables by level. The array is replaced on every change, so `===` tells whether the tables changed.
+   */
   get metas(): readonly (readonly TableMeta[])[] {
     return this.#version.metas;
   }
@@ -64,8 +62,8 @@ export class Levels {
   }
 
   /**
-   * Calls `done` after `count` more gets have searched tables of level 0. An iterator's seek counts as
-   * several gets. A new call replaces the previous `count` and `done`.
+   * Calls `done` once the tables of level 0 have been searched `count` more times. A seek counts as several
+   * searches. Only the callback of the latest call is kept.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;
@@ -101,8 +99,7 @@ export class Levels {
     for (const table of gone.values()) table!.drop();
     for (const { largestSequence } of added) {
       if (largestSequence <= this.#largestSequence) continue;
-      // The table has new writes, so cached values may be stale. The output of a compaction has no new
-      // writes, and leaves the cache intact.
+      // The table has new writes, so cached values may be stale.
       this.#largestSequence = largestSequence;
       this.#values.clear();
     }
@@ -110,10 +107,10 @@ export class Levels {
   }
 
   /**
-   * Returns the value of `key` in the tables at `sequence` and the time `now`, or `undefined` if there is
-   * none. The value is borrowed until the next block is read. The first table with an entry or a range
-   * tombstone for the key decides, because deeper tables hold older versions. `hash` is the key's
-   * `bloomHash`. The value's attributes are copied into `attributes`.
+   * Returns the value of `key` for a reader at `sequence` and the time `now`, or `undefined`. Tables are
+   * searched from newest to oldest. `hash` is the key's `bloomHash`.
+   *
+   * The value is valid only until the next block is read. Its attributes are copied into `attributes`.
    */
   get(
     key: Uint8Array,
@@ -132,8 +129,8 @@ export class Levels {
     const { valueBytes, valueStart, valueEnd } = entry;
     if (isLatest) this.#values.found(key, hash, entry);
     copyAttributes(entry, attributes);
-    // The first view of a block makes JavaScriptCore allocate a buffer object for it, which costs more than
-    // copying a few kilobytes.
+    // Copy small values. The first `subarray` of a block makes JavaScriptCore allocate an `ArrayBuffer`
+    // object, which costs more than copying a few kilobytes.
     return valueEnd - valueStart <= VIEW_BYTES_MIN
       ? valueBytes.slice(valueStart, valueEnd)
       : valueBytes.subarray(valueStart, valueEnd);
@@ -165,8 +162,8 @@ export class Levels {
   };
 
   /**
-   * Searches like `get`, and appends each table that it searches to `steps`. Returns the entry that decides
-   * the result, which is borrowed as in `TableReader.get`.
+   * Searches like `get`, and appends each searched table to `steps`. Returns the entry that it finds, which
+   * is valid only until the next read.
    */
   trace(key: Uint8Array, now: number, steps: KeyTraceStep[]): Entry | undefined {
     const hash = bloomHash(key);
@@ -183,10 +180,7 @@ export class Levels {
     return undefined;
   }
 
-  /**
-   * Estimate of the bytes that the versions of `key` take in tables: the average entry of each table that
-   * probably has the key.
-   */
+  /** Estimates the bytes that `key` takes in tables, as one average entry per table that may have the key. */
   bytesOf(key: Uint8Array): number {
     const hash = bloomHash(key);
     let bytes = 0;
@@ -197,7 +191,6 @@ export class Levels {
     return bytes;
   }
 
-  /** Adds the tables' part of `Engine.estimate` to `sum`. */
   estimate(gte: Uint8Array, lt: Uint8Array, sum: RangeEstimate): void {
     const name = `${gte.length} ${nameOfBytes(gte)}${nameOfBytes(lt)}`;
     for (const run of this.#version.runs) {
@@ -213,9 +206,7 @@ export class Levels {
     }
   }
 
-  /**
-   * Enters the tables' keys in [gte, lt) into the `lottery` of `Engine.randomKey`, weighted by their bytes.
-   */
+  /** Offers the keys in [gte, lt) as candidates for a random key. A table's chance grows with its bytes. */
   offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
     for (const run of this.#version.runs) {
       for (const table of run.tables.slice(run.firstNotBelow(gte))) {
@@ -231,9 +222,7 @@ export class Levels {
     }
   }
 
-  /**
-   * Estimate of the bytes that range tombstones hide in tables whose entries are all older than `sequence`.
-   */
+  /** Estimates the bytes that the given range tombstones delete. Only tables older than `sequence` count. */
   bytesHiddenBy({ starts, ends }: FragmentedTombstones, sequence: number): number {
     let bytes = 0;
     for (const [i, start] of starts.entries()) {
@@ -250,14 +239,14 @@ export class Levels {
     return bytes;
   }
 
-  /** As `bytesHiddenBy`, for the range tombstones of a table of level 0. */
+  /** Estimates the bytes in older tables that the range tombstones of a level 0 table delete. */
   bytesHiddenByTable({ number, largestSequence }: TableMeta): number {
     const table = this.#version.levels[0]!.find(({ meta }) => meta.number === number);
     if (table === undefined) return 0;
     return estimated(() => this.bytesHiddenBy(table.rangeTombstones, largestSequence));
   }
 
-  /** The range tombstones of all tables. They stay valid until the result of `cursors` is released. */
+  /** The range tombstones of all tables. They are valid only while the tables are held, as by `cursors`. */
   get rangeTombstones(): readonly TombstoneSource[] {
     return this.#version.rangeTombstones;
   }
@@ -300,13 +289,15 @@ export class Levels {
 const NO_TABLES: readonly (readonly Table[])[] = Array.from({ length: LEVELS }, () => []);
 
 /**
- * The tables at one moment: level 0 newest first, the others by key. Immutable. Iterators hold a version, and
- * a version holds its tables.
+ * An immutable list of the store's tables. Level 0 is sorted newest first, and the other levels by key. The
+ * files of the tables are kept as long as anything, such as an iterator, holds the version.
  */
 class Version {
   readonly levels: readonly (readonly Table[])[];
   readonly metas: readonly (readonly TableMeta[])[];
-  /** Newest first: each table of level 0 alone, then each deeper level. */
+  /**
+   * The sorted runs, in the order of a lookup: one for each table of level 0, then one for each deeper level.
+   */
   readonly runs: readonly SortedRun[];
   /** The range tombstones of the tables. The array is usually empty. */
   readonly rangeTombstones: readonly TombstoneSource[];
@@ -341,10 +332,7 @@ class Version {
   }
 }
 
-/**
- * Runs an estimate that reads a table, and returns 0 if the table cannot be read. The error is left for a
- * later read that needs the table.
- */
+/** Runs `estimate`, and returns 0 if it cannot read a table. A later real read will report the error. */
 function estimated(estimate: () => number): number {
   try {
     return estimate();

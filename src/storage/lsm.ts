@@ -94,15 +94,11 @@ import { ValueCache } from "./value-cache.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
 import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
-/** The fraction of the cache that is reserved for the value cache, even if the block cache could use it. */
+/** The fraction of the cache memory that is reserved for single values. Data blocks cannot take it over. */
 const VALUES_SHARE = 1 / 8;
-/**
- * If a compaction lacks disk space and the strain (see `write-throttle.ts`) reaches this value, the store
- * reports that it is read-only.
- */
+/** The store turns read-only if compactions lack disk space and writers are throttled this much (0 to 1). */
 const STUCK_STRAIN = 0.5;
 
-/** The parts of `Env` that the engine uses. */
 export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
   readonly disk?: DiskReads | undefined;
 };
@@ -130,8 +126,7 @@ export async function openLsm(
     unused: () => cache.capacityBytes - cache.bytes,
   });
   const removals = new FileRemovals(env.background, env.log);
-  // A memtable is sealed only between batches, so it may exceed its limit. A quarter of extra room means that
-  // its arena rarely has to grow.
+  // A memtable can exceed its limit by its last batch. Allow a quarter more, so that it rarely has to grow.
   const memtables = new MemtablePool(all.memtableBytes + (all.memtableBytes >> 2));
   const tables: TableCache = new TableCache(
     env.fs,
@@ -170,7 +165,6 @@ export async function openLsm(
   return new LsmEngine(env, directory, all, { ...store, cache, tables, removals, memtables }, sealListener);
 }
 
-/** The parts that `openLsm` creates for recovery and then hands to the engine. */
 interface EngineParts {
   readonly cache: BlockCache;
   readonly tables: TableCache;
@@ -203,10 +197,7 @@ class LsmEngine implements DurableEngine {
   /** The sequence numbers that snapshots and open iterators read at. */
   readonly #pins = new Pins();
   readonly #emptySpans: EmptySpans;
-  /**
-   * The object that `getEntry` returns each time. Every `getSync` that finds a value overwrites its
-   * attributes.
-   */
+  /** The result of `getEntry`, reused to avoid an allocation. The next successful read overwrites it. */
   readonly #found = { value: NO_BYTES as Uint8Array, expiresAt: 0, revision: 0, isCollection: false };
 
   /** The checkpoints in progress. `close` waits for them. */
@@ -217,9 +208,11 @@ class LsmEngine implements DurableEngine {
   #memtable: Memtable;
   #sequence: number;
   #nextSeal = 1;
-  /** The store's time, which decides what has expired. No read uses an earlier time; see `advanceTime`. */
+  /** The store's time in milliseconds. Values that have expired by then are hidden from every read. */
   #time = 0;
-  /** The time to which `#time` could advance once the memtable is flushed. */
+  /**
+   * The value that `#time` may take after the next flush. It tells how much data a flush would let expire.
+   */
   #timeAfterFlush = 0;
 
   constructor(
@@ -265,8 +258,8 @@ class LsmEngine implements DurableEngine {
       table: tableOptions(options, 0),
       flushed: (sealed) => this.#flushed(sealed),
     });
-    // On a node, a large store gets larger blocks. An embedded store has no `env.disk` and reports a size of
-    // 0, so it keeps the block size that its user chose.
+    // On a node, the block size grows with the store's size. An embedded store (no `env.disk`) must keep the
+    // block size that its user chose, so its size is given as 0.
     const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
     this.#compactor = new Compactor(
       { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
@@ -602,8 +595,8 @@ class LsmEngine implements DurableEngine {
   }
 
   /**
-   * Makes the memtable immutable, queues it for a flush, and starts a new one. Even an empty memtable is
-   * sealed, because the listener may have state to store with it, such as a Raft group's applied index.
+   * Queues the memtable for a flush, and starts a new one. Even an empty memtable is sealed, because
+   * `beforeSeal` may add state that must become durable, such as a Raft group's applied index.
    */
   #seal(): void {
     const seal = this.#nextSeal++;
@@ -638,7 +631,9 @@ class LsmEngine implements DurableEngine {
 
   // --- Faults and write stalls.
 
-  /** Waits before the next attempt to write the manifest; nothing is flushed until it succeeds. */
+  /**
+   * Makes the store read-only after a manifest write has run out of space, and waits until the next attempt.
+   */
   async #retryManifest(error: unknown): Promise<void> {
     if (this.#health.closing) throw error;
     this.#health.tablesFull("the manifest can't be written", error);

@@ -69,7 +69,6 @@ export class StoreHealth {
     return this.#logFull ?? this.#tablesFull;
   }
 
-  /** Throws if the store has failed. */
   checkAlive(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -88,7 +87,7 @@ export class StoreHealth {
     this.wake();
   }
 
-  /** Settles when the test writes for a full disk have stopped. Call it after `close`. */
+  /** After `close`, resolves when the background check for free disk space has stopped. */
   async settled(): Promise<void> {
     await this.#probing;
   }
@@ -136,7 +135,6 @@ export class StoreHealth {
     return new StorageError("READ_ONLY", this.#logFull, { cause: error });
   }
 
-  /** Wakes all waiters, so that they check the store's state again. */
   wake(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -175,7 +173,6 @@ export class StoreHealth {
     });
   }
 
-  /** Repeats a test write until it succeeds. */
   async #probeSpace(): Promise<void> {
     const path = `${this.#directory}/PROBE${TEMPORARY_SUFFIX}`;
     while (this.#logFull !== undefined && this.#refusal === undefined) {

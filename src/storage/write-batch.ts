@@ -34,7 +34,6 @@ const NO_LIMITS: BatchLimits = {
   batchBytesMax: 0x7fff_ffff,
 };
 
-/** Throws a `TypeError` unless `bytes` is a Uint8Array. `what` names the argument in the message. */
 export function assertBytes(bytes: Uint8Array, what: string): void {
   if (!(bytes instanceof Uint8Array)) {
     const found: unknown = bytes;
@@ -51,10 +50,11 @@ export class EncodedBatch implements WriteBatch {
   readonly #limits: BatchLimits;
   readonly #isPlain: boolean;
   #count = 0;
-  /** The bitwise OR of the kind bytes (`attributes.ts`) of all puts. */
   #kinds = 0;
 
-  /** If `isPlain` is set, `put` ignores `revision` and `isCollection`, which `PlainBatch` does not have. */
+  /**
+   * `isPlain` is for the embedded store: it makes `put` ignore its `revision` and `isCollection` arguments.
+   */
   constructor(limits = NO_LIMITS, isPlain = false) {
     this.#limits = limits;
     this.#isPlain = isPlain;
@@ -143,15 +143,14 @@ export class EncodedBatch implements WriteBatch {
   }
 }
 
-/** Writes the header of the encoded batch at `at`. */
 export function writeBatchHeader(bytes: Uint8Array, at: number, recordNumber: number, count: number): void {
   writeU64(bytes, at, recordNumber);
   writeU32(bytes, at + 8, count);
 }
 
 /**
- * Asserts that `bytes[start, end)` is a complete encoded batch: all lengths fit, and the count is right. The
- * record's checksum was right, so any mismatch is a bug or a forgery.
+ * Asserts that `bytes[start, end)` is a well-formed batch. The caller has verified the log record's checksum,
+ * so a malformed batch means a bug or a forged file, not disk damage.
  */
 export function assertBatch(bytes: Uint8Array, start: number, end: number): void {
   assert(end - start >= BATCH_HEADER_BYTES, `batch of ${end - start} bytes has no header`);

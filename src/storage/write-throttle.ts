@@ -70,7 +70,6 @@ export function strainOf(backlog: Backlog, limits: ThrottleLimits): Strain {
   return worst;
 }
 
-/** How often and how long writers waited. */
 export interface ThrottleCounts {
   /** The number of group commits that were delayed, and their total delay in milliseconds. */
   readonly delays: number;
@@ -80,13 +79,13 @@ export interface ThrottleCounts {
   readonly stopMs: number;
 }
 
-/** Shorter waits are added up, since a timer takes at least a millisecond. */
+/** Shorter delays accumulate until they reach this length, because a timer takes at least a millisecond. */
 const WAIT_MS_MIN = 1;
 /** The maximum length of one wait. Any remaining delay is carried over to the next group commit. */
 const WAIT_MS_MAX = 20;
 /**
- * The maximum time that a group commit is assumed to have taken. The time is measured since the previous one,
- * so without this limit an occasional writer would be delayed for its idle time.
+ * The delay is proportional to the time since the previous group commit, which is capped at this value.
+ * Otherwise a writer that was idle for a long time would get a long delay.
  */
 const GROUP_MS_MAX = 2;
 
@@ -122,7 +121,7 @@ export class WriteThrottle {
     const { strain, cause } = this.#strain();
     if (cause === undefined || this.#health.closing) {
       this.#owedMs = 0;
-      // Store 0 for "unknown" instead of the time, so that writes without strain never read the clock.
+      // 0 means that the time is unknown. This spares unthrottled writes from reading the clock.
       this.#letThroughAt = 0;
       return undefined;
     }

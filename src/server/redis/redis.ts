@@ -112,7 +112,10 @@ export class RedisServer implements RedisConnectionServer {
   /** The total traffic of the connections that have closed. */
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
-  /** The last result of `trafficPerSecond`, with the time and the totals at which it was computed. */
+  /**
+   * The last result of `trafficPerSecond` (`rates`), with the time and the byte counters that it was based
+   * on.
+   */
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
   constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
@@ -133,8 +136,8 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
-      // All scripts of a MULTI block are compiled under the CPU limit of its EXEC. Each script gets an extra
-      // allowance, and `work.check` aborts the EXEC if a script has used up the limit.
+      // Compiling counts toward the CPU limit of the EXEC that contains the script, so raise that limit a
+      // little. If compiling failed because the limit was reached, `work.check` throws and aborts the EXEC.
       work.allow(QUEUED_SCRIPT_CPU_MS);
       const error = compiler.check(script);
       if (error !== undefined) work.check();

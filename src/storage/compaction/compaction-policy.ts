@@ -41,19 +41,21 @@ export interface CompactionLimits extends LevelLimits {
    * The target size of an output table. A compaction starts a new table after the key that reaches this size.
    */
   readonly tableBytes: number;
-  /** A merge is run just to remove garbage if it frees at least this fraction of the bytes that it reads. */
+  /**
+   * A merge whose only purpose is to remove garbage must free at least this fraction of the bytes it reads.
+   */
   readonly garbageShare: number;
 }
 
 /**
- * An output table may overlap at most this many times `tableBytes` of data in the level below it. The same
- * limit applies to a table that is moved without a rewrite.
+ * Limits how much of the next deeper level a new or moved table may overlap, in multiples of `tableBytes`.
+ * This bounds the cost of compacting that table later.
  */
 export const BELOW_TABLES = 10;
 
 /**
- * The most urgent compaction that can run now, or `undefined`. Every plan moves bytes to a deeper level or
- * removes garbage, so a series of compactions ends.
+ * Returns the most urgent compaction that can run now, or `undefined`. Repeated calls cannot go on forever,
+ * because every plan moves bytes to a deeper level or removes garbage.
  */
 export function pickCompaction(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   return pickDrop(view) ?? pickFullLevel(view, limits) ?? pickRead(view, limits) ?? pickGarbage(view, limits);
@@ -75,8 +77,8 @@ function pickDrop(view: CompactionView): CompactionPlan | undefined {
 }
 
 /**
- * Counts a table's tombstones, plus its expiring values if all of them have expired. The only purpose of
- * these entries is to hide older versions.
+ * Counts the entries of a table that only hide older versions: tombstones and expired values. Expired values
+ * are counted only once the table's last expiry time has passed.
  */
 function pointGarbageOf({ tombstones, expiring, latestExpiry }: TableMeta, now: number): number {
   return tombstones + (latestExpiry <= now ? expiring : 0);
@@ -101,7 +103,7 @@ function pickFullLevel(view: CompactionView, limits: CompactionLimits): Compacti
     const score = levelScore(targets, level, levels[0]!.length, limits);
     if (score >= 1) full.push({ level, score });
   }
-  // The upper level wins a tie, because a full level 0 slows down reads and writes the most.
+  // On a tie, prefer the lower level number, because a full level 0 slows down reads and writes the most.
   full.sort((a, b) => b.score - a.score || a.level - b.level);
   for (const { level } of full) {
     const plan = level === 0 ? pickLevel0(view, limits, targets.base) : pickPush(view, limits, level);
@@ -124,9 +126,9 @@ function pickRead(view: CompactionView, limits: CompactionLimits): CompactionPla
 }
 
 /**
- * Plans a compaction of level 0 into the base level, the first deeper level that is in use. The plan moves
- * all tables that need no rewrite. If there are none, it merges the oldest table together with all tables of
- * level 0 that overlap it, directly or indirectly.
+ * Plans a compaction of level 0 into `base`, the first deeper level in use. Tables that need no rewrite are
+ * simply moved. If there are none, the oldest table is merged, along with all level 0 tables that are
+ * connected to it by overlaps.
  */
 function pickLevel0(
   { levels }: CompactionView,
@@ -145,8 +147,8 @@ function pickLevel0(
 }
 
 /**
- * Plans the compaction of `component` into the base level. `component` is a set of tables in level 0 that
- * overlap no other table of level 0.
+ * Plans the compaction of some level 0 tables into the level `base`. The tables in `component` must not
+ * overlap any table that stays in level 0.
  */
 export function level0Plan(
   levels: CompactionView["levels"],
@@ -166,8 +168,8 @@ function pickPush(view: CompactionView, limits: CompactionLimits, level: number)
 }
 
 /**
- * Plans the compaction of one table into the next level. The table is moved without a rewrite if `canMove`
- * allows it, unless a rewrite would remove enough garbage.
+ * Plans the compaction of one table into the next level. If possible, the table is moved without a rewrite,
+ * unless it has much garbage that a rewrite would remove.
  */
 export function pushPlan(
   view: CompactionView,
@@ -186,8 +188,8 @@ export function pushPlan(
 }
 
 /**
- * Whether a table can move to `level` without a rewrite. The table must overlap nothing in `level`. It must
- * not overlap too much of `level + 1` either, because its next compaction would rewrite all of that data.
+ * Whether a table can move to `level` without a rewrite. It must overlap nothing in `level`, and little in
+ * `level + 1`, because its next compaction has to rewrite whatever it overlaps there.
  */
 function canMove(
   levels: CompactionView["levels"],
@@ -217,8 +219,7 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
       bytes += next[i]!.bytes;
       entries += next[i]!.entries;
     }
-    // A tombstone also removes the entry that it hides, so credit it with the size of an average entry of the
-    // next level.
+    // Favor tables with tombstones: count each as if it also removed one average entry of the next level.
     const hidden = entries === 0 ? 0 : Math.min(bytes, (garbageOf(table, view.now) * bytes) / entries);
     const cost = bytes / (table.bytes + hidden);
     if (cost > bestCost || (cost === bestCost && table.number > best!.number)) continue;
@@ -231,12 +232,12 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
 
 // --- Garbage.
 
-/** On a nearly idle store, the threshold for merging garbage drops to this fraction of `garbageShare`. */
+/** A nearly idle store can afford merges that free less, so it multiplies `garbageShare` by this factor. */
 export const IDLE_SHARE = 1 / 4;
 
 /**
- * Looks for garbage from the deepest level up. Tombstones in the deepest level hide nothing, so they are
- * cheap to remove, and later merges into that level have less to read.
+ * Looks for a table whose garbage is worth removing, from the deepest level up. Cleaning the deepest level
+ * first is cheap, and leaves less to read for later merges into it.
  */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
@@ -252,10 +253,7 @@ function pickGarbage(view: CompactionView, limits: CompactionLimits): Compaction
     : pickLevel0Garbage(view, limits, share, view.hiddenByRanges);
 }
 
-/**
- * Plans a merge of level 0 tables into the base level, if their garbage and the data that it hides make up at
- * least the fraction `share` of the bytes to read.
- */
+/** Plans a merge of level 0 tables that would free at least the fraction `share` of the bytes it reads. */
 function pickLevel0Garbage(
   view: CompactionView,
   limits: CompactionLimits,
@@ -289,10 +287,9 @@ function pickLevel0Garbage(
 }
 
 /**
- * Plans a merge of a table with the tables that its garbage hides, or a rewrite if it hides nothing. Returns
- * `undefined` if the plan would free less than `share` of the bytes read, so thinly spread tombstones wait
- * until their level is full. A table with a range tombstone always passes this test, because a range
- * tombstone may hide any number of entries.
+ * Plans the removal of a table's garbage: a merge with the deeper tables that it overlaps, or else a rewrite.
+ * Returns `undefined` if that would free less than the fraction `share` of the bytes read. A range tombstone
+ * is assumed to free enough, because it may hide any number of entries.
  */
 export function garbagePlan(
   view: CompactionView,
@@ -317,7 +314,7 @@ export function garbagePlan(
     if (!isWorthIt(freed, table.bytes + bytes)) return undefined;
     return mergePlan(levels, cause, level, below, [table], limits.tableBytes);
   }
-  // A rewrite also drops the old versions that were kept for snapshots, once those snapshots are released.
+  // `kept` estimates the old versions that were kept for snapshots. A rewrite may free those too.
   const kept = (table.bytes * table.overwritten) / Math.max(1, table.entries);
   return canBeCleaned(view, level, table) && isWorthIt(own + kept, table.bytes)
     ? mergePlan(levels, cause, level, level, [table], limits.tableBytes)

@@ -27,15 +27,13 @@ import {
 } from "./span-compaction.ts";
 
 /**
- * Each read of a table in level 0 justifies rewriting this many bytes. A merge rewrites 25 bytes in the time
- * that a get needs to search one more table. The get's time counts five times, because the program waits for
- * a get, while a merge runs on its own thread.
+ * How many bytes of merging one search of a level 0 table pays for. A search takes as long as merging 25
+ * bytes. It is weighted five times, because a caller waits for it, while merges run in the background.
  */
 const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
 const READS_MIN = 10_000;
 
-/** What the compactor needs of the engine. */
 export interface CompactorHost {
   readonly background: Background;
   readonly log: Log;
@@ -43,7 +41,6 @@ export interface CompactorHost {
   readonly catalog: Catalog;
   readonly levels: Levels;
   readonly health: StoreHealth;
-  /** The options for tables of a level. */
   table(level: number): TableOptions;
   /** Sequence numbers of the snapshots, ascending. */
   snapshots(): number[];
@@ -58,7 +55,6 @@ interface SpanRequest {
   readonly reject: (error: Error) => void;
 }
 
-/** What compactions have done since the store was opened. */
 export interface CompactionCounts {
   /** The number of merges, and the numbers of tables that were moved or dropped without being read. */
   readonly merges: number;
@@ -77,19 +73,13 @@ export class Compactor {
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #spans: SpanRequest[] = [];
   #running: Promise<void> | undefined;
-  /** Whether level 0 may be merged just to remove garbage; see `mergeLevel0Garbage`. */
   #mergesLevel0Garbage = false;
-  /** Tables of level 0 up to this file number have been read so often that merging them is worthwhile. */
+  /** Level 0 tables up to this file number are due for a merge, because reads have searched them so often. */
   #readUpTo: number | undefined;
-  /** The tables for which `#watchReads` last started to count reads. */
   #watched: readonly (readonly TableMeta[])[] | undefined;
-  /** The cached result of `debt`, and the tables that it was computed for. */
   #debt = 0;
   #debtOf: readonly (readonly TableMeta[])[] | undefined;
-  /**
-   * The next time at which all expiring values of a table have expired, and the tables that this time was
-   * computed for.
-   */
+  /** Until `#nextExpiry`, no further table in `#expiryOf` can expire, so `timeAdvanced` has nothing to do. */
   #nextExpiry = 0;
   #expiryOf: readonly (readonly TableMeta[])[] | undefined;
   #merges = 0;
@@ -148,7 +138,7 @@ export class Compactor {
     });
   }
 
-  /** Merges tables of level 0 whose garbage makes that worthwhile, without waiting for more tables. */
+  /** Merges level 0 tables if that frees enough deleted or expired data, even if the level is not full. */
   mergeLevel0Garbage(): void {
     this.#mergesLevel0Garbage = true;
     this.start();
@@ -156,8 +146,7 @@ export class Compactor {
   }
 
   /**
-   * Starts the compactions that have become worthwhile because values have expired by `now`. Returns quickly
-   * unless the tables have changed, or the expiring values of one more table have all expired.
+   * Starts compactions if all expiring values of some table have expired by `now`. It is cheap to call often.
    */
   timeAdvanced(now: number): void {
     const { metas } = this.#host.levels;
@@ -176,8 +165,8 @@ export class Compactor {
   }
 
   /**
-   * Compacts the current tables that overlap the span; see `Engine.compact`. Rejects if the store fails or is
-   * closed meanwhile.
+   * Merges the tables that overlap the key range `span` into the deepest level that has any of its keys.
+   * Rejects if the store fails or is closed meanwhile.
    */
   compact(span: KeySpan): Promise<void> {
     const { health, catalog } = this.#host;
@@ -295,9 +284,8 @@ export class Compactor {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
-    // Reserve enough file numbers. A merge writes hardly more than it reads, so a margin of a quarter is
-    // safe. Each table in the level below the output can end one output table early, which takes one more
-    // number.
+    // Reserve a file number for every table that the merge may write. The output is at most a quarter larger
+    // than the input. Each table in `below` may also make one output table end early.
     const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
     const argument: CompactArgument = {
       directory,
@@ -327,7 +315,6 @@ export class Compactor {
   }
 }
 
-/** A placeholder for the progress of compactions that `compact` did not request. */
 const NO_SPAN = compactSpan({}, 0);
 
 /**

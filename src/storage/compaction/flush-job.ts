@@ -11,9 +11,8 @@ import { SortedRunWriter } from "./sorted-run-writer.ts";
 import { Stripes, stillRead, Visibility } from "./visibility.ts";
 
 /**
- * The number of entries between two pauses. A concurrent compaction gets the thread during these pauses, and
- * processes half as many entries at a time (`compaction-job.ts`). If flushes always went first, a long bulk
- * load would let level 0 grow until writers have to stop.
+ * A flush pauses after this many entries, so that a compaction can use the background thread. Otherwise a
+ * long bulk load would starve compactions, and level 0 would grow until writers have to stop.
  */
 const PAUSE_ENTRIES = 32_768;
 

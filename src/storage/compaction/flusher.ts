@@ -22,13 +22,11 @@ export interface SealedMemtable {
   readonly lastRecord: number;
 }
 
-/** What the flusher needs of the engine. */
 export interface FlusherHost {
   readonly background: Background;
   readonly directory: string;
   readonly catalog: Catalog;
   readonly health: StoreHealth;
-  /** The options for tables of level 0. */
   readonly table: TableOptions;
   /** Sequence numbers of the snapshots, ascending. */
   snapshots(): number[];
@@ -62,12 +60,10 @@ export class Flusher {
     return this.#sealed;
   }
 
-  /** Number of tables written. */
   get flushes(): number {
     return this.#flushes;
   }
 
-  /** Bytes of all tables written. */
   get bytesWritten(): number {
     return this.#bytesWritten;
   }
@@ -138,8 +134,7 @@ export class Flusher {
       this.#flushes++;
       this.#bytesWritten += written.bytes;
     }
-    // Remove the memtable only now that its table is in place. Reads in between saw each entry twice, which
-    // is harmless, and never missed one.
+    // Remove the memtable only after its table is readable, so that no read misses its entries.
     this.#sealed.shift();
     this.#host.flushed(oldest);
     const waiting = this.#waiters;

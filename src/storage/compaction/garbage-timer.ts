@@ -24,7 +24,7 @@ export interface GarbageLimits {
 export interface GarbageTimerHost {
   readonly clock: Pick<Clock, "timer">;
   readonly levels: Levels;
-  /** Returns the store's time, and the time to which it can advance once the memtable is flushed. */
+  /** The time that decides what has expired: its current value, and the value it may take after a flush. */
   times(): { readonly now: number; readonly afterFlush: number };
   memtable(): Memtable;
   /** How many memtables have been sealed. */
@@ -32,7 +32,6 @@ export interface GarbageTimerHost {
   /** Whether sealed memtables wait for their flush, perhaps because the disk is full. */
   isFlushing(): boolean;
   flush(): void;
-  /** Merges garbage in level 0 if that frees enough. */
   mergeLevel0(): void;
 }
 
@@ -62,7 +61,7 @@ export class GarbageTimer {
     this.#timer.unref?.();
   }
 
-  /** Call this when level 0 has a new table, and when the store was opened. */
+  /** Schedules a check if level 0 may hold garbage. Call it after a flush, and after opening the store. */
   level0Changed(): void {
     const hasGarbage = this.#host.levels.metas[0]!.some(
       ({ tombstones, rangeTombstones, expiring }) => tombstones + rangeTombstones + expiring > 0,
@@ -87,8 +86,8 @@ export class GarbageTimer {
   }
 
   /**
-   * Whether a flush would free enough space. The threshold grows with the base level (the first level in use
-   * below level 0), because removing the data that the memtable hides may take a merge of that whole level.
+   * Whether a flush would free enough space. Freeing the space may mean rewriting the whole level that level
+   * 0 is merged into, so the threshold grows with that level's size.
    */
   #isFlushWorthwhile(): boolean {
     const { levels } = this.#host;
@@ -98,7 +97,7 @@ export class GarbageTimer {
     return this.#memtableGarbage() + this.#expiredAfterFlush() >= least;
   }
 
-  /** Estimates the bytes that the memtable's deletions hide in tables, plus their own size in the log. */
+  /** Estimates the bytes that flushing the memtable's deletions would free, in tables and in the log. */
   #memtableGarbage(): number {
     const { levels } = this.#host;
     const { afterFlush } = this.#host.times();
@@ -115,8 +114,8 @@ export class GarbageTimer {
   }
 
   /**
-   * Estimates the bytes in tables that will expire as soon as a flush lets the store's time advance. A table
-   * counts only if all its expiring values have expired by then.
+   * Estimates the bytes in tables that a flush would let expire. The store's time only advances as far as the
+   * flushed writes. A table counts only if all its expiring values would then have expired.
    */
   #expiredAfterFlush(): number {
     const { now, afterFlush } = this.#host.times();

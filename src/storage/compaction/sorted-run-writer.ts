@@ -8,7 +8,9 @@ import type { OutputCuts } from "./output-cuts.ts";
 
 export interface SortedRunOptions {
   readonly directory: string;
-  /** File numbers for the tables. If they run out, the last table takes the rest. */
+  /**
+   * File numbers for the tables. The table with the last number takes all remaining entries, however many.
+   */
   readonly numbers: readonly number[];
   /** The target size of a table. The writer starts a new table after the key that reaches this size. */
   readonly tableBytes: number;
@@ -28,16 +30,11 @@ export class SortedRunWriter {
   readonly #ranges: FragmentedTombstones;
   readonly #written: WrittenTable[] = [];
   #writer: TableWriter | undefined;
-  /** The index of the next fragment of `#ranges` to write. */
   #nextRange = 0;
-  /**
-   * The unwritten part of the open fragment, which is the range tombstone fragment that the writer has
-   * reached.
-   */
+  /** The key range of the current range tombstone that has not been written yet. */
   #openStart: Uint8Array | undefined;
   #openEnd: Uint8Array | undefined;
 
-  /** `ranges` holds the range tombstones to write. */
   constructor(fs: FileSystem, options: SortedRunOptions, ranges: FragmentedTombstones) {
     this.#fs = fs;
     this.#options = options;
@@ -66,7 +63,7 @@ export class SortedRunWriter {
     return this.#written;
   }
 
-  /** Removes all files written so far, as far as the disk allows. */
+  /** Removes all files written so far. */
   abandon(): void {
     this.#writer?.abandon();
     for (const { number } of this.#written) {
@@ -75,8 +72,8 @@ export class SortedRunWriter {
   }
 
   /**
-   * Opens each fragment that begins at or before `key`, and writes each that ends at or before `key`. If
-   * `key` is `undefined`, writes all remaining fragments.
+   * Writes the range tombstones that end at or before `key`, or all if `key` is `undefined`. A tombstone that
+   * covers `key` is left pending in `#openStart` and `#openEnd`.
    */
   #rangesUpTo(key: Uint8Array | undefined): void {
     const { starts, ends } = this.#ranges;
@@ -107,7 +104,7 @@ export class SortedRunWriter {
     this.#writeOpen(key);
     this.#endTable();
     if (end === undefined) return;
-    // The open fragment extends beyond `key`, so the next table gets the rest of it.
+    // The current range tombstone extends beyond `key`, so the next table gets the rest of it.
     this.#openStart = key;
     this.#openEnd = end;
   }
@@ -115,7 +112,7 @@ export class SortedRunWriter {
   #writeOpen(end: Uint8Array): void {
     const start = this.#openStart;
     if (start === undefined) return;
-    // The fragment may begin exactly where the table is cut.
+    // Skip an empty range, which arises if the tombstone begins exactly where the table ends.
     if (compareBytes(start, end) < 0) {
       const writer = this.#currentWriter();
       for (const sequence of this.#ranges.sequences[this.#nextRange - 1]!) {

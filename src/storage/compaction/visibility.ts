@@ -19,8 +19,8 @@ import { containsKey, endsBefore, type KeyRange, overlapping } from "../key-rang
 import { FragmentedTombstones, type StillRead } from "../range-tombstones/fragmented-tombstones.ts";
 
 /**
- * The snapshots divide the sequence numbers into stripes. Stripe 0 is the oldest, and each stripe but the
- * last ends with the sequence number of a snapshot.
+ * Snapshots divide the sequence numbers into ranges, called stripes. With snapshots at 6 and 10, stripe 0 is
+ * up to 6, stripe 1 is 7 to 10, and stripe 2 is everything above.
  */
 export class Stripes {
   /** The sequence numbers of the snapshots, ascending. */
@@ -85,7 +85,7 @@ export class Visibility {
     this.#deeper = deeper;
   }
 
-  /** Whether the most recently kept entry is the first version of its key that was kept. */
+  /** Whether the entry that `keeps` accepted last is the first version of its key in the output. */
   get isFirstOfKey(): boolean {
     return this.#isFirstOfKey;
   }
@@ -111,7 +111,7 @@ export class Visibility {
     return true;
   }
 
-  /** The range tombstones that must be kept: the newest of each stripe. */
+  /** The range tombstones to write. Of those that the same snapshots see, only the newest is kept. */
   keptRangeTombstones(): FragmentedTombstones {
     const starts: Uint8Array[] = [];
     const ends: Uint8Array[] = [];

@@ -15,9 +15,7 @@ export interface EmptySpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
   readonly sequence: number;
-  /**
-   * The reader's time in milliseconds, or 0 if the span holds no expired value and so is empty at any time.
-   */
+  /** The time in milliseconds from which the span is empty, or 0 if that does not depend on expiry. */
   readonly now: number;
 }
 
@@ -25,7 +23,6 @@ export interface EmptySpan {
 const SPANS_MAX = 64;
 
 export class EmptySpans {
-  /** Disjoint, in key order. */
   #spans: EmptySpan[] = [];
   /** The total number of deleted or expired keys that scans have stepped over. */
   passed = 0;
@@ -40,14 +37,13 @@ export class EmptySpans {
     return this.#spans;
   }
 
-  /** Whether `add` accepts a span from a reader at `sequence`. It does only if nothing was written since. */
+  /** Whether a scan at `sequence` may `add` a span. It may not if a later write could have put keys there. */
   accepts(sequence: number): boolean {
     return sequence === this.#newest;
   }
 
   /**
-   * Returns the span that contains `key[0, keyEnd)`, if that span is empty for a reader at `sequence` and
-   * `now`.
+   * Returns the span around `key[0, keyEnd)` that a reader at `sequence` and the time `now` may skip, if any.
    */
   over(key: Uint8Array, keyEnd: number, sequence: number, now: number): EmptySpan | undefined {
     const span = this.#spans[this.#firstBehind(key, 0, keyEnd)];
@@ -77,8 +73,8 @@ export class EmptySpans {
   }
 
   /**
-   * Removes from the spans each key that a batch puts. The batch has `count` encoded operations, from
-   * `bytes[at]` on. `newest` is the sequence number of the last one.
+   * Must be called for each written batch, so that no span hides a new key. The batch's `count` operations
+   * begin at `bytes[at]`, and the last one has the sequence number `newest`.
    */
   written(bytes: Uint8Array, at: number, count: number, newest: number): void {
     this.#newest = newest;

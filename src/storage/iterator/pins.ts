@@ -6,13 +6,10 @@ export interface Pin {
 /** Tracks the sequence numbers at which snapshots and open iterators read. */
 export class Pins {
   readonly #pins = new Set<Pin>();
-  /**
-   * The number of pins at the sequence number `#newest`. A merged scan opens many iterators at one number.
-   */
   #newestCount = 0;
   #newest = -1;
 
-  /** The newest pinned sequence number, or -1 if there is none. A memtable may overwrite newer versions. */
+  /** The newest sequence number that a reader uses, or -1. Later versions of a key need not be preserved. */
   get newest(): number {
     return this.#newest;
   }

@@ -29,7 +29,7 @@ const CHECKSUM = 0;
 const CHECKED_FROM = 8;
 const HEADER_CHECKSUM = 8;
 const LENGTH = 12;
-/** The offsets of the fields `position` and `durable` in a record's header. */
+/** Offsets in a record's header: of its own position in the file, and of the file's synced length. */
 export const RECORD_POSITION = 16;
 export const RECORD_DURABLE = 20;
 const TYPE = 24;
@@ -40,12 +40,11 @@ export interface RecordSalt {
   readonly seed32: number;
 }
 
-/** The checksum seeds of the file with this number. */
 export function recordSalt(number: number): RecordSalt {
   return { seed64: BigInt(number), seed32: (number ^ Math.floor(number / 0x1_0000_0000)) >>> 0 };
 }
 
-/** Encodes the file header into a new array. The meaning of `mark` depends on the kind of log. */
+/** Encodes a file header. `mark` is a number for the log's own use, such as the WAL's first record number. */
 export function encodeLogHeader(magic: string, number: number, mark: number): Uint8Array {
   assert(magic.length === 8, `magic ${magic} is not 8 bytes long`);
   const bytes = new Uint8Array(LOG_HEADER_BYTES);
@@ -62,7 +61,7 @@ export function isWholeLogHeader(bytes: Uint8Array): boolean {
   return bytes.length >= LOG_HEADER_BYTES && readBigU64(bytes, 32) === xxh64(bytes.subarray(0, 32));
 }
 
-/** Checks a complete header. Returns its `mark` field if it is valid, or else the fault and its offset. */
+/** Validates a file header. Returns its `mark` field, or else what is wrong and at which offset. */
 export function checkLogHeader(
   bytes: Uint8Array,
   magic: string,
@@ -76,7 +75,7 @@ export function checkLogHeader(
     const fault = `the file has format version ${version}, this program reads ${RECORD_LOG_VERSION}`;
     return version > RECORD_LOG_VERSION ? { offset: 8, fault, newerVersion: version } : { offset: 8, fault };
   }
-  // The checksum is right, so the header is undamaged; but this program never writes numbers beyond 2^53.
+  // This program never writes numbers above 2^53, so reject them even though the checksum is right.
   const tooLarge = [16, 24].find((at) => readU32(bytes, at + 4) >= 0x20_0000);
   if (tooLarge !== undefined) return { offset: tooLarge, fault: "a number is above 2^53" };
   if (readU64(bytes, 16) !== number)
@@ -140,12 +139,10 @@ export function faultOfRecord(
   return `a record of ${length} bytes has the checksum ${found.toString(16)}, expected ${expected.toString(16)}`;
 }
 
-/** The payload length in a valid record header. */
 export function payloadLength(bytes: Uint8Array, start: number): number {
   return readU32(bytes, start + LENGTH);
 }
 
-/** The type in a valid record header. */
 export function recordType(bytes: Uint8Array, start: number): number {
   return bytes[start + TYPE]!;
 }

@@ -3,14 +3,13 @@
  * thirds as long as syncing a growing one, because the file system has no metadata to write. A spare is
  * either an old log file, or a new file that is filled with zeros in the background.
  *
- * The content of a spare is meaningless. All spares are removed at startup, because after a crash a spare's
- * name may belong to a file that has become part of the log.
+ * All spares are removed at startup. If a crash interrupts the renaming of a spare, the file may keep both
+ * names, and reusing that spare would overwrite the log.
  */
 import type { Env, FileSystem } from "../../env/env.ts";
 import { TEMPORARY_SUFFIX } from "../files/file-names.ts";
 import { removeQuietly } from "./record-log.ts";
 
-/** The background job that makes a file of zeros. */
 export const ALLOCATE_JOB = "log.allocate";
 const SLICE_BYTES = 1024 * 1024;
 
@@ -49,7 +48,6 @@ export async function allocateFile(
 export interface SpareOptions {
   /** The size of a new spare. An old log file of less than half this size is not kept as a spare. */
   readonly fileBytes: number;
-  /** Maximum number of spares. */
   readonly max: number;
 }
 
@@ -75,10 +73,9 @@ export class SpareFiles {
   readonly #ready: { readonly path: string; readonly bytes: number }[] = [];
   #making: Promise<void> | undefined;
   #nextName = 1;
-  /** The number of the log file that was current when creating a spare last failed. */
   #failedFor: number | undefined;
 
-  /** Call `removeSpares` first. */
+  /** Call `removeSpares` first, to remove the spares of an earlier process. */
   constructor(env: Pick<Env, "fs" | "background">, directory: string, options: SpareOptions) {
     this.#env = env;
     this.#directory = directory;
@@ -95,8 +92,8 @@ export class SpareFiles {
   }
 
   /**
-   * Creates a spare in the background, if there is none. `part` is the number of the current log file. The
-   * log works without spares, so a failure is ignored, and the next attempt waits for the next log file.
+   * Creates a spare in the background, if there is none. `part` is the number of the current log file. A
+   * failure is ignored, because spares are optional, and is not retried until `part` changes.
    */
   want(part: number): void {
     const { fileBytes: bytes, max } = this.#options;
@@ -126,7 +123,7 @@ export class SpareFiles {
 
   /**
    * Returns the path of a spare, or `undefined` if there is none. The caller must rename the file and sync
-   * the directory before writing, because only the sync guarantees that the spare's name is gone.
+   * the directory before writing. Otherwise a crash could undo the rename, and startup would remove the file.
    */
   take(): string | undefined {
     return this.#ready.pop()?.path;

@@ -8,13 +8,11 @@ const KEY_OFFSET = 2;
 const KEY_LENGTH = 3;
 
 /**
- * Finds the newest entry of a key: a hash table with open addressing. The bucket is chosen by the upper bits
- * of the hash, so growing reads the old buckets and writes the new ones sequentially. The table never
- * shrinks.
+ * A hash table with open addressing, from each key to its newest node. The upper bits of the hash choose the
+ * bucket, so growing the table copies the buckets in order. The table never shrinks.
  *
- * A bucket says where the key is, so a lookup of the newest entry does not read the node. This matters in a
- * large memtable, where each memory access misses the CPU cache and takes 100 to 200 ns. The misses add up,
- * because each address depends on the previous read.
+ * A bucket also stores where the key is in the arena, so a lookup need not read the node. In a large
+ * memtable, that saves a CPU cache miss of 100 to 200 ns.
  */
 export class HashIndex {
   /**
@@ -65,12 +63,11 @@ export class HashIndex {
     return this.#buckets[bucket + NODE]!;
   }
 
-  /** Returns the offset of the bucket's key in the arena. */
   keyOffsetIn(bucket: number): number {
     return this.#buckets[bucket + KEY_OFFSET]!;
   }
 
-  /** Stores a node in the bucket of its key, whose hash is `hash`. Call `reserve` before. */
+  /** Stores a key's node in the bucket that `bucketOf` has returned. Call `reserve` before `bucketOf`. */
   set(bucket: number, hash: number, node: number, keyOffset: number, keyLength: number): void {
     const buckets = this.#buckets;
     if (buckets[bucket + NODE] === 0) this.#used++;
@@ -80,7 +77,6 @@ export class HashIndex {
     buckets[bucket + KEY_LENGTH] = keyLength;
   }
 
-  /** Makes room for `more` keys. */
   reserve(more: number): void {
     const needed = (this.#used + more) * 8;
     let count = this.#buckets.length / BUCKET_INTS;

@@ -4,8 +4,8 @@ import type { Entry } from "../entry.ts";
 import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
 
 /**
- * The number of integers per node, which fill half a cache line. A node is identified by the index of its
- * first integer, and 0 means no node.
+ * A node describes one entry in this many consecutive integers of an array; their offsets follow below. A
+ * node is identified by the index of its first integer, and 0 means no node.
  */
 export const NODE_INTS = 8;
 /** The offset of the key in the arena. The operation's header precedes the key, and the value follows it. */
@@ -18,7 +18,7 @@ export const SEQUENCE_HIGH = 4;
 /** The node of the key's previous version. */
 export const OLDER = 5;
 /**
- * The skip list's fields: the next node in sorted order, and the position of this node's upper-level links.
+ * The offsets of the skip list's fields: the next node in sorted order, and the index of the higher links.
  */
 export const NEXT = 6;
 export const TOWER = 7;
@@ -44,7 +44,6 @@ export class MemtableNodes {
     return nodes[node + SEQUENCE_HIGH]! * TWO_32 + (nodes[node + SEQUENCE_LOW]! >>> 0);
   }
 
-  /** Whether the node's key is `key[start, end)`. */
   hasKey(node: number, key: Uint8Array, start: number, end: number): boolean {
     const { nodes, arena } = this;
     if (nodes[node + KEY_LENGTH] !== end - start) return false;
@@ -53,7 +52,6 @@ export class MemtableNodes {
     return true;
   }
 
-  /** Whether a node sorts before (`key[start, end)`, `sequence`). */
   isBefore(node: number, key: Uint8Array, start: number, end: number, sequence: number): boolean {
     const { nodes, arena } = this;
     const length = nodes[node + KEY_LENGTH]!;
@@ -95,7 +93,6 @@ export class MemtableNodes {
     return readU64(arena, keyStart + nodes[node + KEY_LENGTH]!);
   }
 
-  /** Fills `entry` with the node's entry. */
   read(entry: Entry, node: number): void {
     const { nodes, arena } = this;
     const keyStart = nodes[node + KEY_OFFSET]!;

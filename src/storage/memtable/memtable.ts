@@ -88,16 +88,11 @@ export class Memtable {
   #latestExpiry = 0;
   readonly #newest: HashIndex;
   readonly #list: SkipList;
-  /**
-   * The sorted nodes of a view made by `attach`. The thread that writes the memtable uses the skip list
-   * instead.
-   */
   #sorted: NodeOrder | undefined;
 
   /**
-   * `capacityBytes` is the initial size of the arena. Growing the arena copies everything, while a generous
-   * size costs little, because the operating system allocates memory only as it is used. `memory` may come
-   * from an old memtable with the same capacity.
+   * `capacityBytes` is the initial size of the arena. Be generous: growing copies the arena, while unused
+   * capacity takes no physical memory. `memory` may come from an old memtable with the same capacity.
    */
   constructor(capacityBytes: number, memory = newMemory(capacityBytes)) {
     this.#data = memory.data;
@@ -133,7 +128,6 @@ export class Memtable {
     };
   }
 
-  /** The memory that a new memtable can reuse once this memtable has no readers. */
   get memory(): MemtableMemory {
     return { data: this.#data, newest: this.#newest };
   }
@@ -147,9 +141,7 @@ export class Memtable {
     return this.#count === 0 && this.#rangeTombstones.length === 0;
   }
 
-  /**
-   * The range tombstones, in immutable sets. A new range tombstone replaces the array instead of changing it.
-   */
+  /** The range tombstones. Later writes change neither the returned array nor its sets. */
   get rangeTombstones(): readonly FragmentedTombstones[] {
     return this.#rangeTombstones;
   }
@@ -166,10 +158,10 @@ export class Memtable {
   }
 
   /**
-   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on.
-   * The bytes are copied. `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at,
-   * or -1 if there is none. If a key's previous version is newer than `keepUpTo`, no reader needs it, so the
-   * new version reuses its node.
+   * Copies the `count` encoded operations in `bytes[start, end)`, and numbers them from `sequence` on.
+   *
+   * `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at, or -1 if there is none.
+   * No reader needs a replaced version above that number, so such a version is overwritten.
    */
   insert(
     bytes: Uint8Array,
@@ -217,10 +209,10 @@ export class Memtable {
   }
 
   /**
-   * Returns the value of `key` at `sequence` and the time `now`. Returns `null` if the key is deleted or has
-   * expired, and `undefined` if the memtable has nothing for the key. The value is a view of the arena, valid
-   * until another memtable reuses the memory. Its attributes are copied into `attributes`. `hash` is the
-   * XXH32 of the key, which a reader of several memtables computes once.
+   * Returns the value of `key` for a reader at `sequence` and the time `now`. Returns `null` if the key is
+   * deleted or expired, and `undefined` if the memtable has no entry for it. `hash` is the key's XXH32.
+   *
+   * The value is valid until another memtable reuses the memory. Its attributes are copied into `attributes`.
    */
   get(
     key: Uint8Array,
@@ -237,8 +229,8 @@ export class Memtable {
     const bucket = this.#newest.bucketOf(arena, key, 0, key.length, hash);
     let node = this.#newest.nodeIn(bucket);
     let keyStart = this.#newest.keyOffsetIn(bucket);
-    // A read of the latest state needs only the index, unless a range tombstone covers the key. Other reads
-    // must compare the sequence number in the node.
+    // The hash index gives the key's newest version. Its sequence number matters only if the reader has a
+    // snapshot or a range tombstone covers the key.
     if (node !== 0 && (sequence < SEQUENCE_MAX || coveringSequence !== 0)) {
       if (data.sequence(node) > sequence) node = this.#olderVersion(node, key, sequence);
       if (node !== 0 && data.sequence(node) < coveringSequence) return null;
@@ -255,8 +247,7 @@ export class Memtable {
   }
 
   /**
-   * Returns the newest entry of `key`, and the sequence number of the newest range tombstone over the key (0
-   * if there is none). Used by `Engine.trace`.
+   * Returns the newest entry of `key`, and the sequence number of the newest range tombstone over it, or 0.
    */
   newest(key: Uint8Array): { readonly entry: Entry | undefined; readonly coveringSequence: number } {
     const coveringSequence = this.newestCovering(key, SEQUENCE_MAX);
@@ -321,8 +312,8 @@ export class Memtable {
     const weight = this.#count / samples;
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
-      // Vary the stride. A fixed one could hit only one kind of entry, for example if keys alternate with
-      // their index rows.
+      // Vary the distance between samples. If two kinds of keys alternate, a fixed distance could hit only
+      // one.
       const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
       this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
       const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
@@ -330,7 +321,7 @@ export class Memtable {
     }
   }
 
-  /** Enters a sample of the keys in [gte, lt) into the `lottery` of `Engine.randomKey`, weighted by size. */
+  /** Offers a sample of the keys in [gte, lt) as candidates for a random key, weighted by their size. */
   offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
     const entry = new Entry();
@@ -352,7 +343,6 @@ export class Memtable {
     return this.#list.linked === this.#count;
   }
 
-  /** A cursor over the current entries. */
   cursor(): Cursor {
     if (this.#sorted !== undefined) return new NodeCursor(this.#data, this.#sorted);
     this.#list.update(this.#count);
@@ -360,8 +350,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the node of the newest version of `key` that is visible at `sequence`, or 0 if there is none. The
-   * search starts at the node `newest`, which is too new.
+   * Returns the node of the version of `key` that a reader at `sequence` sees, or 0 if there is none.
+   * `newest` is the node of the key's latest version, which must be too new for that reader.
    */
   #olderVersion(newest: number, key: Uint8Array, sequence: number): number {
     const data = this.#data;
@@ -399,7 +389,6 @@ export class Memtable {
     nodes[node + SEQUENCE_HIGH] = (sequence / TWO_32) | 0;
   }
 
-  /** Makes room for `bytes` more bytes and `entries` more entries. */
   #reserve(bytes: number, entries: number): void {
     const data = this.#data;
     const arenaBytes = this.#arenaUsed + bytes;

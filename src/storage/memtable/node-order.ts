@@ -3,8 +3,8 @@ import type { Cursor } from "../iterator/cursor.ts";
 import { KEY_OFFSET, type MemtableNodes } from "./memtable-nodes.ts";
 
 /**
- * The nodes of a memtable in sorted order. A place is a number that identifies a position in this order, and
- * 0 means no position.
+ * The nodes of a memtable in sorted order. A `place` is a handle for one position in the order, like an
+ * iterator. The place 0 means that there is no such position.
  */
 export interface NodeOrder {
   first(): number;
@@ -18,12 +18,13 @@ export interface NodeOrder {
   nodeAt(place: number): number;
 }
 
-/** All nodes as a sorted array, for a thread that reads a memtable once and must not write to it. */
+/**
+ * The nodes as a sorted array. The flush thread uses it, because building a skip list writes to the nodes.
+ */
 export class SortedNodes implements NodeOrder {
   readonly #source: MemtableNodes;
   readonly #list: Int32Array;
 
-  /** `list` holds all nodes in sorted order. */
   constructor(source: MemtableNodes, list: Int32Array) {
     this.#source = source;
     this.#list = list;
@@ -103,10 +104,8 @@ export class NodeCursor implements Cursor {
     this.#to(this.#order.previous(this.#place));
   }
   /**
-   * Prefetches the next entries into the CPU cache. Neighbors in key order are scattered in memory, so
-   * reading an entry costs two cache misses: first its node, then its bytes. This method touches the bytes of
-   * the next entry and the node of the entry after that. The CPU loads both while the caller works on the
-   * current entry. A scan takes a fifth less time if half of the store is in the memtable.
+   * Prefetches the next entry's bytes, and the node after it, into the CPU cache. This speeds up scans,
+   * because entries that are adjacent in key order are scattered in memory.
    */
   #touchNext(): void {
     const order = this.#order;

@@ -5,10 +5,10 @@ import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes } from "./memtable-nodes.ts"
 const SAMPLE_EVERY = 4;
 
 /**
- * Starting points for a search in the skip list: a sorted sample of its nodes. For each sample, the four key
- * bytes after the prefix that all samples share are stored. These arrays take a few hundred kilobytes, so
- * they are faster to search than the skip list, where each hop reads two addresses in tens of megabytes.
- * Nodes that are added later are not sampled, and searches stay correct without them.
+ * Starting points for searches in the skip list: every fourth node, in sorted order. A sample stores only
+ * four bytes of its key, those after the prefix that all samples share. The samples are thus small, and a
+ * binary search of them has far fewer CPU cache misses than a search of the skip list. Nodes that are
+ * inserted later need not be sampled.
  */
 export class NodeSamples {
   #nodes = new Int32Array(0);
@@ -19,7 +19,7 @@ export class NodeSamples {
     return this.#nodes.length * 8;
   }
 
-  /** Takes samples of the sorted nodes in `list`. */
+  /** Replaces the samples. `list` must be sorted. */
   take(source: MemtableNodes, list: Int32Array): void {
     const { nodes, arena } = source;
     const count = Math.floor(list.length / SAMPLE_EVERY);
@@ -43,8 +43,8 @@ export class NodeSamples {
   }
 
   /**
-   * Returns the last sampled node whose four stored bytes sort before the same bytes of `key[start, end)`.
-   * Returns 0 if there is none, or if the key lacks the shared prefix.
+   * Returns a sampled node that sorts shortly before `key[start, end)`, as the starting point of a search.
+   * Returns 0 if there is none, or if the key does not begin with the prefix that all samples share.
    */
   before(key: Uint8Array, start: number, end: number): number {
     const prefix = this.#prefix;

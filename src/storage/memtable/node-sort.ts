@@ -1,7 +1,7 @@
 /**
- * Sorts a memtable's nodes: a radix sort from the most significant digit, with very large digits. The first
- * bytes in which keys differ are packed into 64-bit numbers together with the node's position. Sorting
- * numbers is much faster than comparing keys. Nodes with equal numbers are sorted by the bytes that follow.
+ * Sorts a memtable's nodes by key. Sorting numbers is much faster than comparing keys, so the bytes after the
+ * keys' shared prefix are packed into one 64-bit number per node. Nodes that tie are sorted again by the
+ * bytes that follow. This is a radix sort with very large digits.
  */
 import { KEY_LENGTH, KEY_OFFSET, type MemtableNodes, NODE_INTS } from "./memtable-nodes.ts";
 
@@ -10,7 +10,7 @@ const FEW = 12;
 /** Number of keys sampled to guess the shared prefix. */
 const SAMPLES = 64;
 
-/** Sorts the `count` nodes from `first` on, which are in insertion order. */
+/** Returns `count` consecutive nodes, beginning with the node `first`, in sorted order. */
 export function sortedNodes(source: MemtableNodes, first: number, count: number): Int32Array {
   const list = new Int32Array(count);
   for (let i = 0; i < count; i++) list[i] = first + i * NODE_INTS;
@@ -23,7 +23,9 @@ class NodeSort {
   readonly #source: MemtableNodes;
   readonly #list: Int32Array;
   readonly #numbers: BigUint64Array;
-  /** `#numbers` as low and high halves, in the byte order of all machines that Bun supports. */
+  /**
+   * Each of `#numbers` as two 32-bit integers, the low half first (Bun runs only on little-endian machines).
+   */
   readonly #halves: Uint32Array;
   readonly #copy: Int32Array;
   /** Whether the last `#pack` found a key that consists of the shared prefix only. */
@@ -38,7 +40,8 @@ class NodeSort {
   }
 
   /**
-   * Sorts `list[start, end)`, which is in insertion order. Its keys share a prefix of at least `known` bytes.
+   * Sorts `list[start, end)`, which must be in insertion order. The first `known` bytes of its keys are
+   * equal.
    */
   sort(start: number, end: number, known: number): void {
     let from = start;
@@ -50,8 +53,8 @@ class NodeSort {
       }
       shared = this.#pack(from, end, shared);
       if (!this.#isAnyEnding) break;
-      // Keys that consist of the shared prefix only are equal, and sort before all others. Reversing their
-      // insertion order puts the newest version first.
+      // Keys that have nothing after the shared prefix are all the same key, which sorts first. Reverse their
+      // insertion order to put the newest version first.
       const longer = this.#endingFirst(from, end, shared);
       this.#list.subarray(from, longer).reverse();
       from = longer;
@@ -60,9 +63,8 @@ class NodeSort {
   }
 
   /**
-   * For each key of `list[start, end)`, packs the bytes after the shared prefix into `#numbers`. Returns the
-   * length of the prefix, which is at least `known`. The length is first guessed from a few samples. The
-   * guess is usually right, so the keys, which are scattered in memory, are read only once.
+   * Packs the bytes that follow the keys' shared prefix into `#numbers`, and returns the prefix's length. The
+   * length is first guessed from a sample, which usually saves one pass over all keys.
    */
   #pack(start: number, end: number, known: number): number {
     const step = Math.max(1, Math.floor((end - start) / SAMPLES));
@@ -73,10 +75,6 @@ class NodeSort {
     return shared;
   }
 
-  /**
-   * Packs the bytes that follow the first `shared` bytes of each key. Returns `false` if the keys do not all
-   * have the same first `shared` bytes.
-   */
   #tryPack(start: number, end: number, known: number, shared: number): boolean {
     const { nodes, arena } = this.#source;
     const list = this.#list;
@@ -113,9 +111,6 @@ class NodeSort {
     return true;
   }
 
-  /**
-   * Sorts `list[start, end)` by the packed bytes, and then sorts each run of ties by the rest of the keys.
-   */
   #sortPacked(start: number, end: number, shared: number): void {
     const list = this.#list;
     const count = end - start;
@@ -125,8 +120,7 @@ class NodeSort {
     const copy = this.#copy;
     for (let i = start; i < end; i++) copy[i] = list[i]!;
     for (let i = 0; i < count; i++) list[start + i] = copy[start + (halves[2 * i]! & mask)]!;
-    // Sort each run of keys with equal packed bytes. The recursive call overwrites the packed bytes of that
-    // run only, so later runs are unaffected.
+    // Sort each group of ties. The recursive call overwrites `#numbers` only within that group.
     let group = 0;
     for (let i = 1; i <= count; i++) {
       if (
@@ -140,7 +134,6 @@ class NodeSort {
     }
   }
 
-  /** Length of the prefix that every `step`-th key of `list[start, end)` shares. */
   #sharedBytes(start: number, end: number, known: number, step: number): number {
     const { nodes, arena } = this.#source;
     const list = this.#list;
@@ -157,8 +150,8 @@ class NodeSort {
   }
 
   /**
-   * Moves the nodes whose keys have `length` bytes to the front, keeping the order otherwise. Returns where
-   * the others begin.
+   * Moves the nodes whose keys are exactly `length` bytes long to the front, as a stable partition. Returns
+   * the index of the first longer key.
    */
   #endingFirst(start: number, end: number, length: number): number {
     const { nodes } = this.#source;
@@ -176,7 +169,7 @@ class NodeSort {
   }
 }
 
-/** Returns the mask for the low bits of a packed number, which hold the node's index among `count` nodes. */
+/** A packed number holds key bytes, and in its low bits an index below `count`. Returns the index's mask. */
 function indexMask(count: number): number {
   return 2 ** Math.ceil(Math.log2(count)) - 1;
 }

@@ -13,16 +13,16 @@ import { sortedNodes } from "./node-sort.ts";
 
 const HEIGHT_MAX = 12;
 /**
- * The head is node 0. Its tower (its links above level 0) comes first in `#towers`. A link of 0 marks the end
- * of a level.
+ * The head of the list is node 0. Its links above level 0 are the first items of `#towers`. As a link, 0
+ * means the end of a level.
  */
 const HEAD = 0;
 const FIRST_TOWER = HEIGHT_MAX - 1;
 /** If the number of new nodes exceeds this fraction of the linked nodes, the whole list is rebuilt. */
 const REBUILD_FROM = 1 / 4;
 /**
- * The maximum number of links that a search follows from a sampled node. If more are needed, many nodes were
- * added after the sample, and a search from the head is faster.
+ * A search starts at a nearby sampled node, and follows at most this many links from there. If that is not
+ * enough, the search restarts from the head.
  */
 const STEPS_FROM_SAMPLE = 24;
 
@@ -50,7 +50,6 @@ export class SkipList implements NodeOrder {
     return (this.#towersUsed - FIRST_TOWER) * 4 + this.#samples.byteLength;
   }
 
-  /** The number of nodes that are linked. */
   get linked(): number {
     return this.#linked;
   }
@@ -128,8 +127,7 @@ export class SkipList implements NodeOrder {
       }
       at = HEAD;
     }
-    // The node at which the search stopped on the level above. It is known not to sort before the key, so it
-    // need not be compared again.
+    // A node that a higher level has already shown to be too far. Remembering it saves a key comparison.
     let known = 0;
     for (let level = this.#height - 1; level >= 0; level--) {
       for (;;) {
@@ -145,7 +143,7 @@ export class SkipList implements NodeOrder {
     return at;
   }
 
-  /** Rebuilds the list from all nodes, sorted. */
+  /** Rebuilds the skip list. `list` must hold all nodes in sorted order. */
   #linkAll(list: Int32Array): void {
     this.#samples.take(this.#source, list);
     this.#towers.fill(0, 0, FIRST_TOWER);
@@ -182,8 +180,8 @@ export class SkipList implements NodeOrder {
   }
 
   /**
-   * Advances `#before` to the position of `node`, which sorts after the node that was linked last. The search
-   * climbs the levels as long as they skip ahead, and then descends.
+   * Advances `#before` from the previously linked node to the predecessors of `node`, which must sort later.
+   * The two nodes are usually close, so the search climbs only as many levels as it needs.
    */
   #searchOnwards(node: number): void {
     const before = this.#before;
@@ -198,8 +196,8 @@ export class SkipList implements NodeOrder {
   }
 
   /**
-   * Stores in `#before` the last node before `node` on `level` and on each lower level. The search starts at
-   * `from`, which must sort before `node`.
+   * For each level from `level` down to 0, stores the predecessor of `node` in `#before`. The search starts
+   * at `from`, which must sort before `node`.
    */
   #search(node: number, from: number, level: number): void {
     const before = this.#before;

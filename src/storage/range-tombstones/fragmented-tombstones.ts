@@ -12,8 +12,8 @@ import { compareRanges } from "../entry.ts";
 import type { RangeTombstone } from "./range-tombstone.ts";
 
 /**
- * Whether a snapshot reads at a sequence number from `older` up to, but not including, `newer`. If not, the
- * older of two tombstones over the same keys can be dropped.
+ * Given the sequence numbers of two tombstones over the same keys, says whether some snapshot sees `older`
+ * but not `newer`. If none does, the older tombstone can be dropped.
  */
 export type StillRead = (older: number, newer: number) => boolean;
 
@@ -48,7 +48,6 @@ export class FragmentedTombstones {
     );
   }
 
-  /** Number of fragments. */
   get count(): number {
     return this.starts.length;
   }
@@ -80,7 +79,9 @@ export class FragmentedTombstones {
     return compareRanges(from, 0, from.length, key, start, end) > 0 ? 0 : this.newestIn(index, sequence);
   }
 
-  /** The highest sequence number of fragment `index` that is not above `sequence`; 0 if there is none. */
+  /**
+   * The sequence number of the newest tombstone in fragment `index` that a reader at `sequence` sees, or 0.
+   */
   newestIn(index: number, sequence: number): number {
     for (const one of this.sequences[index]!) if (one <= sequence) return one;
     return 0;
@@ -89,7 +90,7 @@ export class FragmentedTombstones {
 
 export const NO_TOMBSTONES = new FragmentedTombstones([], [], []);
 
-/** Merges `sets` into one. Where tombstones overlap, an older one is kept only if `stillRead` requires it. */
+/** Merges `sets` into one. Of overlapping tombstones, the older one is kept only if a snapshot needs it. */
 export function mergeTombstones(
   sets: readonly FragmentedTombstones[],
   stillRead: StillRead,
@@ -114,7 +115,7 @@ function mergeTwo(
   const out = new Fragments();
   let i = 0;
   let j = 0;
-  // The start of the unmerged part of each set's current fragment, or `undefined` once the set is exhausted.
+  // Where the unmerged part of `a` and of `b` begins, or `undefined` once that set is fully merged.
   let aStart = a.starts[0];
   let bStart = b.starts[0];
   while (aStart !== undefined && bStart !== undefined) {

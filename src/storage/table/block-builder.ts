@@ -22,7 +22,6 @@ export class BlockBuilder {
   #count = 0;
   #last = new Uint8Array(256);
   #lastLength = 0;
-  /** The bitwise OR of the kind bytes (`attributes.ts`) of all entries. */
   #kinds = 0;
 
   constructor(restartInterval: number) {
@@ -33,7 +32,7 @@ export class BlockBuilder {
     return this.#count;
   }
 
-  /** Whether an entry of this or a finished block has a revision or the collection flag. */
+  /** Whether any entry added so far, in any block, has a revision or is a collection. */
   get hasExtendedEntries(): boolean {
     return isExtended(this.#kinds);
   }
@@ -48,7 +47,6 @@ export class BlockBuilder {
     return this.#last.subarray(0, this.#lastLength);
   }
 
-  /** Compares the last key with `key[start, end)`. */
   compareLastKey(key: Uint8Array, start: number, end: number): number {
     return compareRanges(this.#last, 0, this.#lastLength, key, start, end);
   }

@@ -15,7 +15,7 @@ import { xxh32Of } from "../../lib/hash.ts";
 export const LINE_BYTES = 64;
 const LINE_BITS = LINE_BYTES * 8;
 
-/** The hash of the key `bytes[start, end)`, which determines its line and its bits: XXH32 with seed 0. */
+/** The hash under which a filter stores the key `bytes[start, end)`: XXH32 with seed 0. */
 export function bloomHash(bytes: Uint8Array, start = 0, end = bytes.length): number {
   return xxh32Of(bytes, start, end);
 }
@@ -78,10 +78,7 @@ function lineOf(hash: number, lines: number): number {
   return ((hash * lines) / 0x1_0000_0000) | 0;
 }
 
-/**
- * Scrambles the hash. The top 9 bits of the result select the key's first bit in its line. Each further probe
- * multiplies the result by 2^32 / golden ratio, and again takes the top 9 bits.
- */
+/** Scrambles the hash. The top 9 bits of the result select one of the 512 bits in the key's line. */
 function firstBits(hash: number): number {
   return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
 }

@@ -18,22 +18,18 @@ import { DurationHistogram } from "../../lib/duration-histogram.ts";
 import { DiskWait, type FileRange } from "./disk-wait.ts";
 import { READ_BUFFER_BYTES } from "./read-buffer.ts";
 
-/**
- * Thrown by a read that needs the disk while `mayWait` is false. `Engine.getEntryAtOnce` catches and returns
- * it.
- */
+/** Thrown by a read that would have to wait for the disk while `mayWait` is false. */
 export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
 
 /**
- * When the queue of the device is full, even the start of a fetch blocks. So the fetches in flight are
- * limited. A request that already has a fetch in flight gets the lower limit, so that an MGET of many keys
- * leaves room for other requests.
+ * Limits on the fetches in flight, because starting a fetch blocks when the device's queue is full. The lower
+ * limit applies to a request that already has a fetch in flight, so that a large MGET leaves room for others.
  */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
-/** The maximum number of queued ranges that are probed in one turn of the event loop. */
+/** The maximum number of queued reads that are tried in one turn of the event loop. */
 const PROBES_MAX = 1024;
-/** The fetches in flight are probed at least this often, so that a slow one does not delay the others. */
+/** How often to check which fetches have arrived, so that a slow fetch does not hold up the later ones. */
 const PROBE_MS = 4;
 const COLD_MS = 60_000;
 /** `shouldYield` becomes true once the blocking reads of a turn reach either limit. */
@@ -47,36 +43,28 @@ interface Fetch extends FileRange {
   readonly waits: DiskWait[];
 }
 
-/**
- * All engines of a node share one instance. In an engine without one, such as the embedded engine, every read
- * waits for the disk.
- */
+/** All engines of a node share one `DiskReads`. The embedded engine has none, so its reads always block. */
 export class DiskReads {
-  /**
-   * Whether a read may block. It is false during a point lookup that must not wait. Iterators always wait.
-   */
+  /** Whether a read may block the event loop. `Engine.getEntryAtOnce` clears it during its lookup. */
   mayWait = true;
   /** Called after each read that has blocked the event loop. The callback must not read from an engine. */
   onBlocked: () => void = () => {};
-  /** The time from the start of each fetch until its arrival was noticed. */
+  /** How long fetches took, from their start until this class noticed the bytes in the page cache. */
   readonly fetches = new DurationHistogram();
-  /** The reads that have blocked the event loop. */
+  /** The durations of the reads that have blocked the event loop. */
   readonly blockingReads = new DurationHistogram();
-  /**
-   * The number of reads from files that do not support non-blocking reads, including reads that the page
-   * cache served.
-   */
+  /** The number of reads from files on which the system does not support non-blocking reads. */
   unsupportedReads = 0;
-  /** The number of files that stay open only for a fetch; see `closeAfterWait`. */
+  /** The number of files that are kept open only until a fetch from them has ended. */
   heldFiles = 0;
   readonly #clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly #log: Pick<Log, "info">;
   /** The fetches in flight, oldest first. The key is the `nameOf` their file range. */
   readonly #inFlight = new Map<string, Fetch>();
-  /** The waits that have ranges whose fetch has not started yet. They take turns to start one fetch each. */
+  /** The requests with reads that could not start yet. They take turns, starting one read each. */
   readonly #backlog = new Set<DiskWait>();
   readonly #scratch = new Uint8Array(READ_BUFFER_BYTES);
-  /** Collects the misses since the last `takeWait`. */
+  /** Tracks the reads that have missed the page cache since the last `takeWait`. */
   #wait: DiskWait | undefined;
   #isAwaiting = false;
   #timer: Timer | undefined;
@@ -100,10 +88,7 @@ export class DiskReads {
     return count;
   }
 
-  /**
-   * Whether a read has recently missed the page cache. Callers spend CPU time on preparing for misses only
-   * while this is true.
-   */
+  /** Whether a read has recently missed the page cache. Callers prefetch keys only while this is true. */
   get isCold(): boolean {
     return this.#missedAtMs !== undefined && this.#clock.nowMs() - this.#missedAtMs < COLD_MS;
   }
@@ -117,8 +102,8 @@ export class DiskReads {
   }
 
   /**
-   * Like `FileHandle.read`, into the start of `target`. Throws `NOT_IN_MEMORY` if the read needs the disk
-   * while `mayWait` is false.
+   * Reads `length` bytes at `position` into `target`, and returns the number read. Throws `NOT_IN_MEMORY` if
+   * the read needs the disk while `mayWait` is false.
    */
   read(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
     const { cached } = handle;
@@ -143,7 +128,10 @@ export class DiskReads {
     return this.#wait !== undefined;
   }
 
-  /** Returns a wait for the fetches of all misses since the last call, or `undefined` if there were none. */
+  /**
+   * Returns an object with which to wait for the reads that missed the page cache since the last call, if
+   * any.
+   */
   takeWait(): DiskWait | undefined {
     const wait = this.#wait;
     this.#wait = undefined;
@@ -187,7 +175,6 @@ export class DiskReads {
     return this.#inFlight.size < (wait?.inFlight ? IN_FLIGHT_MAX_FOR_FURTHER : IN_FLIGHT_MAX);
   }
 
-  /** Records that the kernel fetches a range. */
   #started(range: FileRange, wait: DiskWait): void {
     const { handle, position, length } = range;
     const name = nameOf(range);
@@ -218,8 +205,8 @@ export class DiskReads {
   }
 
   /**
-   * Probes all fetches in flight, and then starts queued ones. Probing continues after an incomplete fetch,
-   * because a probe also restarts a fetch that the kernel has dropped.
+   * Completes the fetches whose bytes have arrived, and then starts queued ones. Every fetch is checked,
+   * because the check also restarts a fetch that the kernel has dropped.
    */
   #probe(): void {
     for (const [name, fetch] of this.#inFlight) if (this.#isInMemory(fetch)) this.#ended(name, fetch, true);
@@ -230,7 +217,8 @@ export class DiskReads {
       const range = wait.queued.shift();
       this.#backlog.delete(wait);
       if (range === undefined) continue;
-      // Adding the wait again moves it to the end of the set, where this loop will reach it once more.
+      // Round robin: a request with more queued reads goes to the end of the set, and this loop reaches it
+      // again.
       if (wait.queued.length > 0) this.#backlog.add(wait);
       probes++;
       if (this.#isInMemory(range)) wait.notify();
@@ -240,8 +228,8 @@ export class DiskReads {
   }
 
   /**
-   * Whether the range is in the page cache. If it is not, this probe makes the kernel start to fetch it. A
-   * range longer than the scratch buffer counts as missing, and `#awaitOldest` fetches it.
+   * Whether the range is in the page cache. If it is not, this check makes the kernel start to fetch it. A
+   * range that does not fit in `#scratch` is always reported as missing.
    */
   #isInMemory({ handle, position, length }: FileRange): boolean {
     const { cached } = handle;

@@ -4,10 +4,9 @@
  *
  *     partition = index block, bloom filter, u32 length of the index block
  *
- * The index block has an entry for each data block. The entry's key is a separator, which sorts at or after
- * the block's last entry and before the next block's first one. The entry's value is the block's u64 offset
- * and u32 length. An entry (key, sequence) can only be in the first block whose separator does not sort
- * before it. The table's top index has the same form, with an entry for each partition.
+ * The index block maps a separator to each data block's u64 offset and u32 length. A separator sorts at or
+ * after its block's last entry, and before the next block's first entry. A lookup therefore reads the first
+ * block whose separator is at or after the wanted entry. The table's top index finds partitions likewise.
  */
 import { assert } from "../../lib/assert.ts";
 import { GrowingBytes, readU32, writeU32, writeU64 } from "../encoding.ts";
@@ -24,7 +23,7 @@ export class Partition {
   readonly #bytes: Uint8Array;
   readonly #filterStart: number;
   readonly #filterLines: number;
-  /** A copy of the filter's last byte, so that a lookup reads only one cache line of the filter. */
+  /** How many bits each key sets. Copied from the filter's last byte, to save a CPU cache miss per lookup. */
   readonly #filterProbes: number;
 
   /** Takes ownership of `bytes`. */
@@ -40,7 +39,6 @@ export class Partition {
     this.index = new IndexBlock(new Block(bytes, this.#filterStart));
   }
 
-  /** The partition's size in memory. */
   get byteLength(): number {
     return this.#bytes.length + this.index.headBytes;
   }
@@ -85,7 +83,6 @@ export class IndexBuilder {
   }
 }
 
-/** Builds one partition after another. */
 export class PartitionBuilder {
   readonly index = new IndexBuilder();
   readonly #out = new GrowingBytes(8192);
@@ -102,7 +99,6 @@ export class PartitionBuilder {
     return this.index.byteLength + bloomBytes(this.#keys, this.#bitsPerKey) + 4;
   }
 
-  /** Number of keys so far. */
   get keys(): number {
     return this.#keys;
   }
@@ -143,8 +139,8 @@ export function shortSeparator(last: Uint8Array, next: Uint8Array): Uint8Array |
   let at = 0;
   while (at < common && last[at] === next[at]) at++;
   if (at === common) return undefined;
-  // Increment the first byte that differs. If the result would equal `next`, increment a later byte instead,
-  // which always gives a key below `next`.
+  // The separator is a prefix of `last` with its final byte incremented. For "abcd" and "b", incrementing the
+  // first byte would give `next` itself, so use the second byte: "ac".
   if (last[at]! + 1 === next[at]! && at + 1 === next.length) at++;
   while (at < last.length && last[at] === 0xff) at++;
   if (at + 1 >= last.length) return undefined;

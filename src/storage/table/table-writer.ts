@@ -22,23 +22,22 @@ import {
 export interface TableOptions {
   /** The target size of a data block. A block ends with the entry that reaches this size. */
   readonly blockBytes: number;
-  /** The number of entries between two restart points of a data block (see `block-builder.ts`). */
+  /**
+   * Every this many entries, a data block stores a key in full instead of as a difference from the last key.
+   */
   readonly restartInterval: number;
-  /** Bits of the bloom filter per key. */
   readonly bloomBitsPerKey: number;
   /**
    * The target size of an index partition, including its bloom filter. A partition ends with the data block
    * that makes it reach this size.
    */
   readonly partitionBytes: number;
-  /** Compression of data blocks. */
   readonly compression: Compression;
 }
 
-/** A written and synced table. Background jobs return it by structured clone. */
+/** A written and synced table. It must be plain data, because it is sent between threads. */
 export interface WrittenTable extends TableProperties {
   readonly number: number;
-  /** Length of the file. */
   readonly bytes: number;
 }
 
@@ -66,7 +65,8 @@ export class TableWriter {
   readonly #topIndex = new IndexBuilder();
   readonly #out = new GrowingBytes(WRITE_BYTES + 64 * 1024);
   /**
-   * The last finished data block, which has no index entry yet: a short separator depends on the next key.
+   * The last finished data block. It is indexed only when the next key arrives, because its index key must
+   * sort between the two blocks.
    */
   #ended: BlockPointer | undefined;
   #written = 0;
@@ -114,7 +114,6 @@ export class TableWriter {
 
   /**
    * Adds a range tombstone, at any time and in any order. `start` must be below `end`. The bytes are copied.
-   * The table's key range and sequence numbers include it.
    */
   addRangeTombstone(start: Uint8Array, end: Uint8Array, sequence: number): void {
     assert(compareBytes(start, end) < 0, `table ${this.#number}: a range tombstone of nothing`);
@@ -181,7 +180,7 @@ export class TableWriter {
     return { ...properties, number: this.#number, bytes: this.#written };
   }
 
-  /** Closes and removes the file, as far as the disk allows. */
+  /** Closes and removes the file. */
   abandon(): void {
     this.#handle.close();
     this.#fs.remove(this.#handle.path);
@@ -221,8 +220,8 @@ export class TableWriter {
   #indexEnded(next: Uint8Array | undefined): void {
     const { lastKey } = this.#data;
     const short = next === undefined ? undefined : shortSeparator(lastKey, next);
-    // A short separator is no key of the table, and the sequence number 0 sorts it after any version of that
-    // key. If there is no short separator, use the key and sequence number of the block's last entry.
+    // Prefer a short key between the two blocks, such as "b" between "apple" and "cherry". No entry has that
+    // key, so its sequence number can be 0. Otherwise index the block by its last entry.
     const separator = short ?? lastKey;
     const sequence = short === undefined ? this.#lastSequence : 0;
     this.#partition.index.add(separator, sequence, this.#ended!);

@@ -45,7 +45,7 @@ export function filterOf(options: Arguments): Filter | undefined {
   return filter;
 }
 
-/** A monitor of this node. */
+/** A client of this node that has sent MONITOR. `others` polls the other nodes for their commands. */
 interface Monitor {
   readonly filter: Filter;
   readonly others: FeedReader;
@@ -77,8 +77,7 @@ export class Monitors {
   }
 
   /**
-   * Shows commands to `subscriber`. `ready` is called once all nodes that are up have been asked for their
-   * commands.
+   * Makes `subscriber` a monitor. Calls `ready` once all reachable nodes have been asked for their commands.
    */
   add(subscriber: Subscriber, options: Arguments, filter: Filter, ready: () => void): void {
     this.remove(subscriber);
@@ -98,8 +97,8 @@ export class Monitors {
   }
 
   /**
-   * Shows a client's command to the monitors whose filters match. Call this only if `areWatching`. Matching
-   * all filters may take as much CPU time as one command; after that, the remaining monitors are skipped.
+   * Shows a client's command to the monitors whose filters match. Call this only if `areWatching`. If
+   * matching the filters exceeds the CPU limit of a command, the remaining monitors are skipped.
    */
   show(command: Command, args: Arguments, client: MonitoredClient): void {
     try {
@@ -135,7 +134,7 @@ export class Monitors {
       subscriber.push(lines);
   }
 
-  /** Answers the poll of a monitor on another node. */
+  /** Answers another node, which polls this node's commands for a client that has sent MONITOR there. */
   answer(request: RedisClients, sink: ReplySink, requestId: number): void {
     this.#ofOthers.answer(request, sink, requestId);
   }

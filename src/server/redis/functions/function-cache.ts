@@ -17,15 +17,13 @@ import { type Script, scriptOf } from "../../../redis/lua/script.ts";
 import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
 
 /**
- * This node's copy of the function libraries. It is valid during a lease from the leader of the system group.
+ * This node's copy of the libraries of FUNCTION LOAD. Each read from the system group's leader grants a
+ * lease: a short time during which the copy may be used without asking again.
  */
 export class FunctionCache {
   readonly #server: SystemClient;
   #catalog: FunctionCatalog = { version: "", libraries: [] };
-  /**
-   * The library of each function, by the function's name in lower case. `script`, which includes the
-   * library's hash, is computed at the first call.
-   */
+  /** Maps a function's name, in lower case, to its library. `script` is computed when first needed. */
   #byFunction = new Map<string, { readonly library: FunctionLibrary; script?: Script }>();
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
   #revocations = 0;
@@ -37,8 +35,8 @@ export class FunctionCache {
    */
   readonly #waiting = new Map<Arguments, () => void>();
   /**
-   * The commands that were already waiting when a completed read of the libraries began. The result is recent
-   * enough for them, even if the lease has expired during a slow read.
+   * The commands for which the libraries were read after they arrived. These commands may use the cache even
+   * if the read was so slow that its lease has already expired.
    */
   readonly #served = new WeakSet<Arguments>();
 
@@ -46,9 +44,7 @@ export class FunctionCache {
     this.#server = server;
   }
 
-  /**
-   * Whether a command may use the cache now. If not, `resume` is called when the connection should ask again.
-   */
+  /** Whether a command may use the cache now. If not, the libraries are read, and then `resume` is called. */
   isReadyFor(command: Arguments, resume: () => void): boolean {
     const leftMs = this.#leaseUntilMs - this.#server.clock.nowMs();
     if (leftMs <= 0) {
@@ -59,7 +55,7 @@ export class FunctionCache {
     return leftMs > 0;
   }
 
-  /** The error reply for a command that `isReadyFor` has let through, if the libraries are unavailable. */
+  /** The error reply if the libraries could not be read, or if the cluster cannot store functions yet. */
   get error(): string | undefined {
     return validateFeature(this.#server) ?? this.#failure;
   }
@@ -76,7 +72,9 @@ export class FunctionCache {
     return entry?.script;
   }
 
-  /** Ends the current lease. A read that is in flight does not start a new lease either. */
+  /**
+   * Ends the lease, because the libraries are changing. A read in flight may be stale, so it grants no lease.
+   */
   revoke(): ClientResponse {
     this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
     this.#revocations++;

@@ -41,10 +41,7 @@ export class Handshake {
   }
 }
 
-/**
- * The client that asks for the kind of server. A script has no connection, so its replies depend only on the
- * node's settings.
- */
+/** The caller of a command such as INFO. If the caller is a script, only `server` is set. */
 export interface Asker {
   readonly server: { readonly redirect: RedirectMode; readonly info: NodeInfo };
   readonly handshake?: Handshake;
@@ -63,8 +60,8 @@ export function hidesCluster(asker: Asker): boolean {
 }
 
 /**
- * Whether the node must appear as a standalone server. StackExchange.Redis wants a data server, but would
- * treat the node as a sentinel or a cluster if one of its probes succeeded.
+ * Whether the client is StackExchange.Redis and must be told that this node is a standalone server. Otherwise
+ * the library would take the node for a sentinel or a cluster.
  */
 export function needsStandalone({ server, handshake, libraryName }: Asker): boolean {
   if (server.redirect === "moved") return false;
