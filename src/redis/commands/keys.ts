@@ -52,7 +52,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     translate: countExisting,
   },
   {
-    // Redis also updates the time of last access, by which it evicts keys. Flotilla never evicts.
+    // In a keyspace that evicts, TOUCH counts as a use of its keys.
     name: "touch",
     arity: -2,
     flags: ["readonly", "fast"],

@@ -46,7 +46,9 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
       objectCommand("refcount", "Returns 1, or how Redis counts a small integer.", (reply, entry) =>
         reply.integer(isShared(entry) ? SHARED : 1),
       ),
-      objectCommand("idletime", "Returns 0: Flotilla never evicts a key.", (reply) => reply.integer(0)),
+      objectCommand("idletime", "Returns 0: Flotilla does not store the time of access.", (reply) =>
+        reply.integer(0),
+      ),
       objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
         throw new CommandError(
           "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +

@@ -56,14 +56,14 @@ export class ScanSnapshots {
   readonly #deps: ScanSnapshotDependencies;
   readonly #leased = new Map<number, Leased>();
   /** Makes ids differ from those of earlier processes, in all likelihood. */
-  readonly #epoch: number;
+  readonly #idBase: number;
   #last = 0;
   #timer: Timer | undefined;
   readonly #waiting: WaitingScan[] = [];
 
   constructor(deps: ScanSnapshotDependencies) {
     this.#deps = deps;
-    this.#epoch = deps.random.below(2 ** 20) * IDS;
+    this.#idBase = deps.random.below(2 ** 20) * IDS;
   }
 
   get count(): number {
@@ -86,7 +86,7 @@ export class ScanSnapshots {
     }
     const [gte, lt] = keys.keyspaceSpan(shard, keyspace);
     this.#last = (this.#last + 1) % IDS;
-    const id = this.#epoch + this.#last;
+    const id = this.#idBase + this.#last;
     const expiresMs = clock.nowMs() + leaseMs;
     const snapshot = engine.snapshot();
     this.#leased.set(id, { shard, keyspace, snapshot, gte, lt, logMs, leaseMs, expiresMs });
