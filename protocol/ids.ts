@@ -4,9 +4,12 @@
 declare const brand: unique symbol;
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 
-/** For example `n1`. 1 to 64 characters of `A-Z a-z 0-9 . _ -`. */
+/** A node's name, such as `n1`. It has 1 to 64 characters of `A-Z a-z 0-9 . _ -`. */
 export type NodeId = Brand<string, "NodeId">;
-/** A Raft group: 0 is the system group; any other id is the first shard of the group plus one. Below 2^16. */
+/**
+ * The id of a Raft group, below 2^16. The system group has the id 0. A group that begins at shard n has the
+ * id n + 1.
+ */
 export type GroupId = Brand<number, "GroupId">;
 /** In a cluster of n shards, the ids are 0 to n - 1. */
 export type ShardId = Brand<number, "ShardId">;

@@ -30,7 +30,8 @@ export function partOf(buffer: Uint8Array, from: number, to: number): Uint8Array
 }
 
 /**
- * Prepares a result of `partOf` for long-term storage, by copying it if it is a view of a much larger buffer.
+ * Returns a result of `partOf` in a form that is cheap to store. A view keeps its whole buffer in memory, so
+ * a view of a much larger buffer is copied.
  */
 export function ownedPart(part: Uint8Array): Uint8Array {
   const isOwned = part.length <= COPIED_BYTES_MAX || part.length * 2 > part.buffer.byteLength;

@@ -54,8 +54,8 @@ export function encodeRequest(
     }
     if (clock !== undefined) writer.uint(clock);
     if (limit !== undefined) writer.uint(limit);
-    // This equals the frame's length: it counts the 4-byte length field in place of the missing 4-byte
-    // checksum.
+    // The length of the finished frame, without its 4-byte length field. At this point the length field is
+    // written and the 4-byte checksum is not, so the two cancel out.
     const length = writer.length - mark;
     if (length > CLIENT_FRAME_BYTES_MAX) {
       throw new ProtocolError(

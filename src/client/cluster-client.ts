@@ -189,8 +189,8 @@ export class Client {
       const { code, message } = runner.connectFailure ?? (error as FlotillaError);
       runner.close();
       const where = options.addresses.join(", ");
-      // The new error has no `cause`, because its message already includes the original one. Programs would
-      // also print a cause with the client's internal stack trace.
+      // Do not attach the original error as `cause`. The new message includes its text, and printing a cause
+      // would show the client's internal stack trace.
       throw atCaller(
         new FlotillaError(code, `cannot connect to a cluster at ${where}: ${message}`, "notDone"),
         site,

@@ -8,7 +8,10 @@ import type { CommitRecord } from "../replica/locks/commit-records.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
-/** The commit or abort of a batch. `waits` lists the clients, such as those of BLPOP, that now wait. */
+/**
+ * The commit or abort of a batch. `waits` tells the participants on which keys blocking commands, such as
+ * BLPOP, begin or stop waiting.
+ */
 export interface Outcome extends CommitRecord {
   readonly waits: readonly KeyWait[];
 }
@@ -22,7 +25,10 @@ interface Finish {
   /** The shards that have not acknowledged the outcome. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
-  /** The shards that already timed out when asked for locks. The next batch does not wait for them. */
+  /**
+   * The shards that did not answer this batch's lock request in time. The next batch starts without waiting
+   * for their acknowledgement.
+   */
   readonly silent: ReadonlySet<ShardId>;
   readonly sinceMs: number;
 }
@@ -61,7 +67,10 @@ export class Finisher {
     return this.#finishes.reduce((sum, { record }) => sum + record.mutations.length, 0);
   }
 
-  /** Whether the newest outcome awaits an acknowledgement. Shards that have timed out are not counted. */
+  /**
+   * Whether a shard has yet to acknowledge the latest batch's outcome, which normally delays the next batch.
+   * Shards that have timed out are ignored.
+   */
   get isBusy(): boolean {
     const last = this.#finishes.at(-1);
     return last !== undefined && [...last.due].some((shard) => !this.#isOverdue(last, shard));
@@ -76,8 +85,9 @@ export class Finisher {
   }
 
   /**
-   * If the shard's group has failed to acknowledge an outcome in time, returns when the waiting began. Such a
-   * group is probably unavailable, so batches do not ask it for locks.
+   * Returns `undefined` unless the shard's group is overdue with acknowledging a batch's outcome. If it is
+   * overdue, returns the time at which the wait began. An overdue group is probably unavailable, so new
+   * batches do not ask it for locks.
    */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {

@@ -36,7 +36,10 @@ export interface ConnectionProtocol {
   readonly mayReadAhead?: boolean;
   /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
-  /** A running total of the time spent on long requests, from which the connection decides when to yield. */
+  /**
+   * The total running time of commands so far. The connection yields to other connections once this value has
+   * grown by `ROW_MS_MAX`.
+   */
   readonly measuredMs?: number;
   /**
    * Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread.
@@ -84,9 +87,9 @@ const REQUESTS_IN_A_ROW = 128;
 const ROW_MS_MAX = 5;
 
 /**
- * A client's connection. The node stops reading from it while too many requests are in flight or too many
- * replies are unread (`ReadAhead` describes the exceptions). A client that does not read its replies, or
- * stops in the middle of a request, is disconnected.
+ * A client's connection. The node normally stops reading from it while too many requests are in flight or too
+ * many replies are unread. A client that does not read its replies, or stops in the middle of a request, is
+ * disconnected.
  */
 export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer {
   /** Replies that were not sent yet. Call `written` after writing to it. */
@@ -121,7 +124,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #isPaused = false;
   /** Whether this connection has yielded to other connections, and may have more requests in its input. */
   #hasMore = false;
-  /** Whether `LargeInputs` has paused reading until it calls `release`. */
+  /**
+   * Whether reading is paused because several connections have received large chunks in the same turn.
+   * `LargeInputs` resumes them one at a time, by calling `release`.
+   */
   #isHeld = false;
   /** Whether the input holds no complete request. */
   #needsBytes = true;
@@ -306,7 +312,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Sends the output, then closes. Requests in flight get no reply. */
   finish(): void {
     this.#send();
-    // `#send` disconnects the client if too many bytes are unread.
+    // `#send` may have closed the connection already, because the client has left too many bytes unread.
     if (this.isClosed) return;
     this.#close();
     this.#connection.finish();
@@ -333,7 +339,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   /** Handles the requests that have arrived, until none is left or the next one has to wait. */
   #handleRequests(): void {
-    // A synchronous reply during `handleNext` may call this method recursively.
+    // Ignore a recursive call, which happens when `handleNext` below replies synchronously.
     if (this.#isHandling || this.#phase === "closed") return;
     this.#isHandling = true;
     this.#hasMore = false;
@@ -405,7 +411,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #chargeInput(): void {
     const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
     if (bytes <= 0 && this.#aheadBytes === 0) return;
-    // Do not count an incomplete request, because the server has a separate limit for those.
+    // An incomplete request does not count toward the read-ahead limit, because incomplete requests have a
+    // limit of their own.
     const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
     this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
     this.#aheadBytes = aheadBytes;

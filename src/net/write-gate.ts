@@ -20,9 +20,9 @@ const DOUBLING_MS = 2000;
 const SMALL_BYTES = 4096;
 
 /**
- * When the node's limit on writes in flight is reached, each connection may still use this fraction of the
- * limit. So ordinary clients continue while a bulk load is stuck. All connections together get about one more
- * limit's worth of bytes in this way.
+ * When the node's limit on bytes in flight is reached, a connection may still have this fraction of the limit
+ * in flight. Ordinary clients thus continue while a bulk load is stuck. These exceptions can raise the node's
+ * total to about twice the limit.
  */
 const CONNECTION_SHARE = 1 / 64;
 
@@ -42,7 +42,7 @@ export class WriteGate {
   readonly #turn: TurnClock;
   #bytes = 0;
   #extraBytes = 0;
-  /** The value to which the bound was last lowered, and when that happened. */
+  /** The limit on bytes in flight right after it was last lowered, and the time of that change. */
   #lowered = BYTES_MAX;
   #loweredMs = Number.NEGATIVE_INFINITY;
   /** The waiting connections in the order of admission, each with the size of its next write. */

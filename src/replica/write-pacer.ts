@@ -8,7 +8,10 @@
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 
-/** Scales the pauses. At an `Engine.strain` of 0.5, the node writes at most half this many bytes per ms. */
+/**
+ * Sets the length of the pauses: a larger value makes them shorter. For example, at an `Engine.strain` of
+ * 0.5, writing 16 KiB causes a pause of 2 ms.
+ */
 const BYTES_PER_MS = 16 * 1024;
 /**
  * The maximum length of a pause. A write may wait for one pause on the leader and another on a follower, and
@@ -29,7 +32,7 @@ export interface WritePacerDependencies {
 
 export class WritePacer {
   readonly #deps: WritePacerDependencies;
-  /** The sequence number of the current pause, or 0 if there is none. */
+  /** The id of the current pause, by which its timer recognizes it, or 0 if there is no pause. */
   #pause = 0;
   #pauses = 0;
   /** The value of `engine.unloggedBytes` at the last `update`. */
@@ -50,8 +53,9 @@ export class WritePacer {
   }
 
   /**
-   * Whether a write that arrived at `startedMs` must wait. Unless `mustStop` holds, a write waits for only
-   * one pause, because pauses can follow each other so closely that it would never run.
+   * Whether a write that arrived at `startedMs` must wait. A write that has already waited through one pause
+   * ignores further pauses, because back-to-back pauses could otherwise delay it forever. While `mustStop`
+   * returns true, all writes wait.
    */
   holds(startedMs: number): boolean {
     return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);
@@ -65,8 +69,8 @@ export class WritePacer {
   }
 
   /**
-   * Starts or ends a pause. Call it after each turn, and with each tick to notice that `mustStop` has
-   * changed.
+   * Starts or ends a pause. Call it after each turn. Call it at each tick too, because the result of
+   * `mustStop` can change without any write.
    */
   update(): void {
     const { engine, timer } = this.#deps;

@@ -34,9 +34,9 @@ const TOO_MUCH = errorResponse(
 );
 
 /**
- * Decides whether this node or another one executes a request. If a client does not find the leader itself,
- * its requests go through a `ForwardingQueue`, which retries them. That client sees a failover only as a slow
- * response.
+ * Decides whether this node or another one executes a request. The requests of a client that does not route
+ * to the leader itself, such as a Redis client, go through a `ForwardingQueue`. The queue retries them, so
+ * that the client sees a failover only as a slow response.
  */
 export class Forwarder {
   readonly #deps: ForwarderDependencies;
@@ -47,8 +47,8 @@ export class Forwarder {
   readonly #sessions = new Map<ShardId, WriteSession>();
   #isRetryScheduled = false;
   /**
-   * How late the retry timer has fired. This node was busy during that delay, so the delay does not count as
-   * silence of its peers.
+   * By how much the retry timer fired late, or 0 outside its callback. This node was too busy to read from
+   * its peers during that delay, so the delay is subtracted from the time for which a peer has been silent.
    */
   #stalledMs = 0;
   #heldBytes = 0;

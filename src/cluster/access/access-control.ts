@@ -55,8 +55,8 @@ export const JOINING_USER = "joining node";
 /** What every user may do with its own connection. */
 const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
 /**
- * A joining node's user name is this prefix plus the hash of its token. That user may only join, and ask
- * which version the cluster runs.
+ * Once a joining node has authenticated, its user name is this prefix plus the hash of its token. Such a user
+ * may only join the cluster and ask for the cluster's version.
  */
 const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
@@ -193,7 +193,8 @@ export class AccessControl implements Access {
       isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
     );
     if (isRight === undefined) return { kind: "busy" };
-    // A joining node's user name includes its token's hash, so that the join request can use the token up.
+    // A join token works only once. Put its hash into the user name, so that the join request that follows
+    // knows which token to invalidate.
     if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
     return { kind: "wrong" };
   }
@@ -227,8 +228,10 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Wraps `handler` so that it refuses requests without a user, unless access control is off or the request
-   * is `HARMLESS`. Otherwise `authorize` would take such a request for a node's, and allow it.
+   * Wraps `handler` for client connections, so that it refuses unauthenticated requests. This is necessary
+   * because `authorize` assumes that a request without a user comes from another node, and allows it.
+   *
+   * Such requests still pass if they are `HARMLESS`, or if access control is off.
    */
   forClients(handler: RequestHandler): RequestHandler {
     return {

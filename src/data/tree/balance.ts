@@ -15,8 +15,8 @@ export interface PageLimits {
 
 export const PAGE_LIMITS: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 128 };
 /**
- * Fractions of a full page. A page that is at most `UNDERFULL` merges with a sibling, provided that the
- * merged page is at most `MERGED_MAX`.
+ * A page that is at most a quarter full merges with a sibling, unless the merged page would be more than
+ * three quarters full.
  */
 const UNDERFULL = 1 / 4;
 const MERGED_MAX = 3 / 4;
@@ -28,8 +28,8 @@ export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path):
   const { pages, indexes } = path;
   const root = pages.at(-1)!;
   if (fillOf(limits, path.leaf) <= 1) return root;
-  // Queues and logs grow at one end, so split off only the item at that end. The other pages stay full,
-  // whereas splits in the middle would leave twice as many half-empty pages.
+  // If the item is the tree's first or last one, split off only that item instead of half the page. A queue
+  // or a log keeps growing at that end, so splits in the middle would leave all its pages half empty.
   const isLast = pages.every((page, height) => indexes[height] === page.length - 1);
   const isFirst = indexes.every((index) => index === 0);
   for (const page of pages) {
@@ -91,7 +91,10 @@ function boundBefore(cache: PageCache, leaf: Page, index: number): Uint8Array {
   return key.subarray(0, common + 1);
 }
 
-/** Replaces the first key of an inner page with an empty one, and returns the old key's encoded field. */
+/**
+ * Removes and returns the encoded key of an inner page's first item. The first child needs no lower bound, so
+ * its key is stored as empty.
+ */
 function takeFirstKey(page: Page): Uint8Array {
   const field = page.copy(page.keyAt(0), page.valueAt(0));
   page.replace(0, page.keyAt(0), page.valueAt(0), EMPTY_FIELD);

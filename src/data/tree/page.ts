@@ -35,7 +35,10 @@ export class Page {
   edits: Splice[] | undefined;
   /** The revision of the transaction that last saved this page. */
   revision = 0;
-  /** Set while the page is in `KeptPages`. */
+  /**
+   * The object to notify when the page cache `KeptPages` evicts this page. It is `undefined` while the page
+   * is not in that cache.
+   */
   owner: PageOwner | undefined = undefined;
   isUsed = false;
   #bytes: Uint8Array;
@@ -112,7 +115,7 @@ export class Page {
     return this.#length;
   }
 
-  /** The number of bytes. */
+  /** The page's length in bytes. */
   get size(): number {
     return this.#offsets[this.#length]!;
   }
@@ -139,7 +142,10 @@ export class Page {
     return this.#bytes[at]! >= OVERFLOW_FLAG >> 8;
   }
 
-  /** Copies instead of using `subarray`, because the first view of an array costs more than a small copy. */
+  /**
+   * Returns a copy of the bytes in [start, end). A view would be slower: the first `subarray` call on an
+   * array costs more than a small copy.
+   */
   copy(start = 0, end = this.size): Uint8Array {
     return this.#bytes.slice(start, end);
   }
@@ -174,7 +180,10 @@ export class Page {
     this.replace(index, this.keyAt(index), this.keyAt(index + count), items);
   }
 
-  /** Replaces the bytes in [start, end), which must be whole fields. `start` lies in the item `index`. */
+  /**
+   * Replaces the page's bytes in [start, end) with `bytes`. The range must consist of whole fields. `index`
+   * is the item in which the range begins.
+   */
   replace(index: number, start: number, end: number, bytes: Uint8Array): void {
     const size = this.size - (end - start) + bytes.length;
     this.#edit(start, end - start, bytes, size);

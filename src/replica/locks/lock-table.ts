@@ -16,11 +16,14 @@ interface ShardLocks {
   /** The earliest batch that the shard still accepts. If the shard has locks, they belong to this batch. */
   id: BatchId;
   /**
-   * The log time of the batch's first lock. If the shard has no locks, the time at which the last ones were
-   * released.
+   * The log time at which the batch took its first lock in the shard. While the shard has no locks, this is
+   * the log time of the last release.
    */
   sinceMs: number;
-  /** By keyspace, 0 for the default one: the hashes of the locked keys, or `null` for all keys. */
+  /**
+   * Maps a keyspace id (0 for `default`) to the hashes of its locked keys. The value `null` means that all
+   * keys of the keyspace are locked.
+   */
   readonly held: Map<number, Set<number> | null>;
 }
 
@@ -40,7 +43,7 @@ export type PlainLocks = readonly (readonly [
 export class LockTable {
   /** Changes whenever locks may have been released. */
   releases = 0;
-  /** Created on demand, because most clusters never lock. */
+  /** The locks of each shard. Created on demand, because most clusters never lock a key. */
   #shards: Map<ShardId, ShardLocks> | undefined;
   #lockedShards = 0;
 
@@ -48,7 +51,7 @@ export class LockTable {
     return this.#lockedShards === 0;
   }
 
-  /** The number of locks, and the log time of the oldest one. `undefined`: there are none. */
+  /** The number of locks, and the log time of the oldest one. Returns `undefined` if there are no locks. */
   get summary(): { readonly count: number; readonly sinceMs: number } | undefined {
     if (this.isEmpty) return undefined;
     let count = 0;
@@ -69,9 +72,9 @@ export class LockTable {
   }
 
   /**
-   * Whether the shard has neither finished the batch nor seen a later one. If it has, the batch's request is
-   * late or repeated, and must be ignored: a late `lockKeys` would take locks that are never released, and a
-   * repeated `finishBatch` would apply its writes twice.
+   * Whether the shard still accepts requests of the batch `id`. It stops once it has finished that batch or
+   * seen a later one. Otherwise a late `lockKeys` would take locks that are never released, and a repeated
+   * `finishBatch` would apply its writes twice.
    */
   accepts(shard: ShardId, id: BatchId): boolean {
     const locks = this.#shards?.get(shard);

@@ -84,9 +84,9 @@ export class Participant {
   }
 
   /**
-   * Adds locks on the needed keys to `entry`, and returns their values. The response must not be sent before
-   * the entry is committed: until then a failover could lose the locks, and the pending writes that the
-   * values include.
+   * Locks the keys in `needs` by adding a log command to `entry`, and returns the keys' values. The response
+   * must not be sent before the entry is committed. Until then, a failover could lose both the locks and the
+   * uncommitted writes from which the values were read.
    */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
     // The previous batch still holds locks here: this request has overtaken its `finishBatch`. That batch may
@@ -125,9 +125,10 @@ export class Participant {
   }
 
   /**
-   * Reads pages or scans under locks that the batch already holds, without a log entry. The locks must be
-   * applied on this replica, which proves that it has all writes that came before them. Without that check, a
-   * deposed leader could return old data.
+   * Reads pages or scans keys that the batch has already locked. This needs no log entry.
+   *
+   * The read is served only if this replica has applied the locks, and with them all earlier writes. Without
+   * that check, a deposed leader could return stale data.
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
@@ -202,8 +203,9 @@ export class Participant {
       // the batch may have read it before it expired.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // A value from before feature level 3 has no revision, and the engine drops it at its deadline even if
-      // it is locked. Setting the deadline again gives the value a revision, so that it stays.
+      // The engine drops a value from before feature level 3 at its deadline, even if the key is locked. Set
+      // the same deadline again: that converts the value to the current format, which stays until the leader
+      // logs its deletion.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
@@ -220,8 +222,9 @@ export class Participant {
   }
 
   /**
-   * Drops the mutations of every shard that does not hold the batch's locks. This happens only if the group
-   * was recovered from an outdated replica, which may also lack the values that the mutations edit.
+   * Filters out the mutations of each shard that has lost the batch's locks. Locks are lost only when a group
+   * is recovered from an outdated replica. That replica may also lack the values that the mutations edit, so
+   * applying them is not safe.
    */
   #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
     const { locks } = this;

@@ -77,7 +77,6 @@ export function writeDropped(writer: ByteWriter, group: GroupId, floor: LogFloor
   writer.u8(cleared ? 1 : 0);
 }
 
-/** Writes the fields that the marks share: item type, group, index and term. */
 function writePosition(writer: ByteWriter, item: number, group: GroupId, index: LogIndex, of: Term): void {
   writer.u8(item);
   writer.u16(group);

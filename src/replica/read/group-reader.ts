@@ -105,7 +105,8 @@ export class GroupReader {
       case "watchStart":
         return startWatch({ ...this.#deps, data: machine.data }, request, time);
       case "openSnapshot":
-        // The log time must be current, so that the snapshot holds no expired keys.
+        // A snapshot must not contain expired keys. If the log time may lag behind the clock, return
+        // `undefined`: the read runs again after a new entry has advanced the log time.
         return time.checksClockExpiry
           ? undefined
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
@@ -136,8 +137,8 @@ export class GroupReader {
   }
 
   /**
-   * Sorts a slice of the engine's recent writes, which a scan needs in order. Returns `true` if the request
-   * needs no more sorting.
+   * Prepares for a scan, which needs the engine's recent writes in key order. Each call sorts only some of
+   * them, so call it again until it returns `true`.
    */
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
@@ -154,8 +155,9 @@ export class GroupReader {
   }
 
   /**
-   * Returns the shards that the request reads as a whole, as a count does. The request must wait while any
-   * key in them is locked. Only the first page of a watch counts, because later pages come from a snapshot.
+   * Returns the shards in which any locked key makes the request wait, because the request reads the whole
+   * shard (for example, to count its keys). A watch waits only for its first page, because its later pages
+   * come from a snapshot.
    */
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
     if (request.kind === "scan" && request.shardEnd !== undefined)
@@ -188,8 +190,7 @@ export class GroupReader {
   #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {
     const { data } = this.#deps.machine;
     const { steps, valueBytes, expiresAt } = data.trace(shard, keyspace, key, time.logMs);
-    // The engine may still return an expired value, until the leader logs its deletion. So check the
-    // deadline.
+    // The engine keeps an expired value until the leader logs its deletion, so check the deadline here.
     const stored = data.get(shard, keyspace, key);
     const isExpired = hasExpired(stored === undefined ? expiresAt : endOf(stored), time.logMs);
     const entry = isExpired ? undefined : stored;

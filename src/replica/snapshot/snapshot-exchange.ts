@@ -26,7 +26,7 @@ export interface ExchangeDependencies {
   readonly send: (group: GroupId, message: GroupMessage) => void;
 }
 
-/** Another member, as the core reports it. */
+/** The status of another member of the group, as reported by the Raft core. */
 type Replica = Pick<RaftStatus["replicas"][number], "node" | "active" | "state">;
 
 export class SnapshotExchange {
@@ -120,8 +120,11 @@ export class SnapshotExchange {
   }
 
   /**
-   * Continues the streams and starts waiting ones. Returns the members to which sending has failed. The
-   * engine must hold exactly the applied entries, because a new stream takes its snapshot at once.
+   * Continues the running snapshot streams, and starts waiting ones. Returns the members to which sending has
+   * failed.
+   *
+   * Call it only while the engine holds exactly the applied entries, because a new stream takes its snapshot
+   * of the engine during this call.
    */
   tick(term: Term, replicas: readonly Replica[]): readonly NodeId[] {
     // A removed member does not respond. Its stream would use up the node's budget until it times out.
@@ -180,8 +183,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Whether a member is receiving a snapshot or catching up after one. After a leadership transfer, the new
-   * leader might have to send the snapshot again.
+   * Whether a member is receiving a snapshot or catching up after one. The leader balancer then leaves the
+   * leadership here, because a new leader might have to send the snapshot again.
    */
   get hasLaggingReceiver(): boolean {
     return this.#senders.length > 0 || this.#catchUps?.values().some(({ isLagging }) => isLagging) === true;

@@ -56,9 +56,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether a split from before this node's restart has yet to be applied again. The child group may already
-   * have a log here, but only replaying the parent's entries rebuilds the child's data. So until then,
-   * neither a snapshot nor a removal may drop those entries.
+   * Whether the log has a split from before this node's restart that is not applied again yet. Meanwhile, the
+   * replica must not install a snapshot or be removed. Both would drop its log entries, and only replaying
+   * them can rebuild the data of the child group.
    */
   get isReplaying(): boolean {
     return this.#splits.some(({ isReplayed }) => isReplayed);
@@ -70,9 +70,10 @@ export class PendingSplits {
   }
 
   /**
-   * Whether a pending split moves `shard` to a child group, and the members may have changed after that
-   * split. The child does not share such a change, so this replica's members must not be used for the shard's
-   * leaderless keyspaces.
+   * Whether an unapplied split moves `shard` to a child group whose members may differ from this group's.
+   * They differ if this group has changed its members after the split.
+   *
+   * If the result is `true`, this group's members must not be used for the shard's leaderless keyspaces.
    */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {

@@ -68,8 +68,9 @@ export class KeyValueMachine implements StateMachine {
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
   /**
-   * Whether the group has taken part in a transaction across groups that version 0.3.0 would have refused. A
-   * backup by that version could save only a part of the transaction, so the group refuses such backups.
+   * Whether the group has taken part in a transaction across groups of a kind that version 0.3.0 does not
+   * support. If so, the group refuses the backup program of 0.3.0, which might save only a part of that
+   * transaction.
    */
   hadStrictBatch = false;
   /**
@@ -155,8 +156,8 @@ export class KeyValueMachine implements StateMachine {
           broken(
             `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
           );
-        // Drop all key counters. A key that a legacy command writes can expire without a mutation, which a
-        // counter would miss.
+        // Discard the counts of keys, because they would become wrong: a key that a legacy command writes can
+        // expire without a mutation that decrements the count.
         data.counters.restore();
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
@@ -207,8 +208,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Throws if the dump is invalid, or has more shards than this replica. Such a dump predates a split, and
-   * loading it would overwrite shards that may now belong to another replica on this node.
+   * Throws if the dump is invalid, or has more shards than this replica. A dump with more shards predates a
+   * split. Loading it would overwrite shards that may now belong to another replica on this node.
    */
   checkDump(dump: unknown): void {
     const { sessions, keyspaces } = decodeDump(dump);
@@ -224,8 +225,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Loads a dump. If the dump is from after a split that this replica has not applied, this deletes the
-   * shards that were split off.
+   * Loads the state that `dump` has saved. The dump may have fewer shards than this replica, if the group has
+   * split meanwhile. The replica then deletes the shards that it does not keep.
    */
   restore(dump: unknown): void {
     const {

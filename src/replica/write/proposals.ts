@@ -35,7 +35,10 @@ export class Proposal implements ResponseReceiver {
   readonly term: Term;
   /** When the first request arrived. */
   readonly startedMs: number;
-  /** The entry's log commands, if they could be kept, so that the leader need not decode its own entry. */
+  /**
+   * The entry's log commands, kept so that the leader need not decode its own entry. It is `undefined` if a
+   * command refers to borrowed bytes, and so cannot be kept.
+   */
   readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];
@@ -66,15 +69,18 @@ export class Proposal implements ResponseReceiver {
   }
 
   /**
-   * Sets the response of the next request that has none. The state machine calls this for responses that the
-   * leader can't compute in advance, such as the id of a new session.
+   * Gives `response` to the first request of the entry that has no response yet. The state machine calls this
+   * for responses that the leader cannot compute in advance, such as the id of a new session.
    */
   resolve(response: ClientResponse): void {
     while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;
     this.#writes[this.#resolved]!.response = response;
   }
 
-  /** Sends the responses. The entry must be applied: until it is committed, another leader may replace it. */
+  /**
+   * Sends the responses. Call it only after the entry is applied, because another leader may still replace an
+   * uncommitted entry.
+   */
   respond(nowMs: number): void {
     for (const { sink, requestId, startedMs, response } of this.#writes) {
       if (response!.kind === "error") this.#stats.errors++;
@@ -95,7 +101,7 @@ export class ProposalQueue {
 
   waiting = 0;
 
-  /** The number of waiting requests that count toward the limit of the queue. */
+  /** The number of requests in these proposals that count toward the write queue's length limit. */
   get limitedCount(): number {
     return this.#queue.reduce((sum, { limitedCount }) => sum + limitedCount, 0);
   }

@@ -35,7 +35,10 @@ import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
-/** A pipeline is cut short once its log record, or the values that it edits, reach these sizes. */
+/**
+ * The leader executes no further step of a pipeline once the pipeline has logged `FULL_LOGGED_BYTES`, or has
+ * edited values with a total size of `FULL_EDITED_BYTES`.
+ */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /**
@@ -69,13 +72,16 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  /** Set after `begin` if the keyspace is at its size limit. Called whenever the limit refuses a command. */
+  /**
+   * Set after `begin`, but only if the keyspace has reached its size limit. While it is set, commands that
+   * may add data are refused, and each refusal calls it.
+   */
   onRefusal: (() => void) | undefined;
   /** Set after `begin` if the keyspace has a size limit: the bytes that are left below the limit. */
   roomBytes = Number.POSITIVE_INFINITY;
   /**
-   * Set after `begin` if the group is a read-only copy that `flotilla import` keeps up to date. Only the
-   * import may write then. It identifies itself by calling `setImportMark` first.
+   * Set after `begin` if the group is a read-only copy that `flotilla import` keeps up to date. A write then
+   * throws, unless its step has first called `setImportMark`, as the import does.
    */
   isReadOnlyCopy = false;
   #hasChangedMark = false;
@@ -91,7 +97,10 @@ export class WriteTransaction implements Transaction {
   /** The positions in the overlay of the transaction's first mutation and of its savepoint. */
   #start = 0;
   #savepoint = 0;
-  /** The `#saved` fields count the bytes written before the savepoint, and the others those after it. */
+  /**
+   * The two `#saved` fields count the bytes written before the savepoint. The four fields below them count
+   * the bytes written since.
+   */
   #savedLoggedBytes = 0;
   #savedEditedBytes = 0;
   #loggedBytes = 0;
@@ -126,13 +135,17 @@ export class WriteTransaction implements Transaction {
     revision: number,
     layout: KeyLayout,
   ): void {
-    // Only calls and transactions need a size limit. The maximum frame size already bounds other writes.
+    // Only the kinds `call` and `transaction` need a size limit. Any other write is already bounded by the
+    // maximum size of its request.
     const isLimited = kind === "call" || kind === "transaction";
     const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
     this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
   }
 
-  /** Starts the next transaction, whose writes get `revision`. Without `layout`, it uses only `home`. */
+  /**
+   * Starts the next transaction, whose writes get `revision`. `layout` maps keys to shards. If it is
+   * `undefined`, the transaction uses only the shard `home`.
+   */
   begin(
     home: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -174,8 +187,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * The revision of the log record. New collections take their ids from the revision counter, so a
-   * transaction that creates several collections advances the counter by one for each.
+   * The group's revision after this transaction. It normally equals `revision`. But each new collection uses
+   * up one revision as its id, so creating three collections gives `revision + 2`.
    */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);
@@ -292,11 +305,11 @@ export class WriteTransaction implements Transaction {
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
     this.#countEdit(entry, after);
-    // For a missing key, write an empty value first. An expired value may still be stored, and replicas would
-    // otherwise apply the splice to that value.
+    // If the key is missing, write an empty value first. The key may only have expired, with its old value
+    // still stored, and replicas would then apply the splice to that old value.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value written before feature level 3 is missing from the expiry index. The splice gives it a new
-    // revision, which marks it as indexed, so add it to the index now.
+    // A value from before feature level 3 is not in the expiry index. After the splice it looks like a new
+    // value, which is assumed to be in the index. So add it to the index now.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -365,7 +378,8 @@ export class WriteTransaction implements Transaction {
 
   clear(shard: ShardId): void {
     this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
-    // Emptying a shard ends an import into it. In a transaction across groups, the participants do that.
+    // Emptying a shard also ends any import into it. In a transaction across groups, each participant calls
+    // `endImport` itself when it logs its writes.
     if (this.keyspace === undefined && this.scope.isOneGroup) this.endImport(shard);
   }
 
@@ -379,8 +393,9 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Deletes the position that `flotilla import --follow` has stored in the shard. Called when a client
-   * empties the shard (FLUSHDB), so that the import cannot resume with its earlier keys missing.
+   * Deletes the progress mark that `flotilla import --follow` keeps in the shard. Called when a client
+   * empties the shard (FLUSHDB). Otherwise the import could resume from the mark, although the keys that it
+   * had copied are gone.
    */
   endImport(shard: ShardId): void {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
@@ -407,7 +422,7 @@ export class WriteTransaction implements Transaction {
     if (entry !== undefined && hasExpired(firstDeadlineOf(entry), this.nowMs)) return false;
     const exists = entry !== undefined;
     const shard = this.scope.shardOf(key);
-    // WATCH issues its tokens on the applied state, so any pending write of the key came after the token.
+    // WATCH saw only applied writes. So a write of the key that is not applied yet is a change since WATCH.
     if (this.#overlay.changes(shard, this.keyspace, key)) return false;
     return this.#data.isUnchanged(shard, this.keyspace, key, exists, token);
   }
@@ -463,9 +478,11 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Prepares to overwrite or delete a key. Deletes the old value's pages, unless they belong to the
-   * collection `keptId`. If the old value has expired, adds the event for its expiry. Returns the deadline
-   * under which the expiry index lists the key, or 0.
+   * Cleans up after a key's old value, before the key is overwritten or deleted. Deletes the old value's
+   * pages, unless its collection id is `keptId`. If the old value has expired, adds the event that reports
+   * the expiry.
+   *
+   * Returns the key's deadline in the expiry index, or 0 if the key is not in the index.
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
@@ -505,8 +522,8 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Adds a mutation without invalidating the cache of decoded collections. A collection logs its own changes
-   * this way, because its cached form already includes them.
+   * Like `add`, but leaves the cache of decoded collections valid. A collection uses this for its own edits,
+   * which it has already made to its cached form.
    */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
@@ -514,8 +531,8 @@ export class WriteTransaction implements Transaction {
     // clears that cache only if it finds a mutation to undo.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
-    // `#compact` removes overwritten mutations. It runs only at twice the size limit, or a transaction near
-    // the limit would run it after every write. `reserve` checks the exact limit after the command.
+    // Remove overwritten mutations, but only at twice the size limit. Doing so at the limit itself could
+    // repeat the work after every write. `reserve` enforces the exact limit after the command.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
 

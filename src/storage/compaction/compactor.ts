@@ -27,8 +27,9 @@ import {
 } from "./span-compaction.ts";
 
 /**
- * How many bytes of merging one search of a level 0 table pays for. A search takes as long as merging 25
- * bytes. It is weighted five times, because a caller waits for it, while merges run in the background.
+ * Level 0 is merged once it has had one search per this many bytes of the merge. A search takes as long as
+ * merging 25 bytes. It counts five times as much, because a caller waits for it, while merges run in the
+ * background.
  */
 const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
@@ -79,7 +80,10 @@ export class Compactor {
   #watched: readonly (readonly TableMeta[])[] | undefined;
   #debt = 0;
   #debtOf: readonly (readonly TableMeta[])[] | undefined;
-  /** Until `#nextExpiry`, no further table in `#expiryOf` can expire, so `timeAdvanced` has nothing to do. */
+  /**
+   * The next time at which all expiring values of some table will have expired. It was computed from the
+   * tables in `#expiryOf`. `timeAdvanced` has nothing to do before that time, unless the tables change.
+   */
   #nextExpiry = 0;
   #expiryOf: readonly (readonly TableMeta[])[] | undefined;
   #merges = 0;

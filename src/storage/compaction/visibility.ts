@@ -48,7 +48,10 @@ export class Stripes {
   }
 }
 
-/** If two tombstones cover the same keys, the older one is needed only if a snapshot lies between them. */
+/**
+ * Returns a test of whether the older of two tombstones over the same keys is still needed. It is needed only
+ * if a snapshot lies between their sequence numbers.
+ */
 export function stillRead(stripes: Stripes): StillRead {
   return (older, newer) => stripes.of(older) !== stripes.of(newer);
 }
@@ -60,7 +63,10 @@ export class Visibility {
   readonly #deeper: readonly KeyRange[] | undefined;
   /** The index of the first range tombstone that ends after the current entry's key. */
   #range = 0;
-  /** The index of the first range in `#deeper` that does not end before the last tombstone's key. */
+  /**
+   * The index in `#deeper` at which `#isDeeper` resumes its search. All earlier ranges end before the current
+   * key.
+   */
   #deeperAt = 0;
   #key = new Uint8Array(256);
   #keyLength = -1;
@@ -111,7 +117,10 @@ export class Visibility {
     return true;
   }
 
-  /** The range tombstones to write. Of those that the same snapshots see, only the newest is kept. */
+  /**
+   * Returns the range tombstones to write. If several cover the same keys and no snapshot lies between them,
+   * only the newest is kept.
+   */
   keptRangeTombstones(): FragmentedTombstones {
     const starts: Uint8Array[] = [];
     const ends: Uint8Array[] = [];

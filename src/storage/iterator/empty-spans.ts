@@ -37,7 +37,10 @@ export class EmptySpans {
     return this.#spans;
   }
 
-  /** Whether a scan at `sequence` may `add` a span. It may not if a later write could have put keys there. */
+  /**
+   * Whether a scan that reads at `sequence` may `add` a span. After a newer write it may not, because that
+   * write could have put a key into the span.
+   */
   accepts(sequence: number): boolean {
     return sequence === this.#newest;
   }

@@ -29,7 +29,10 @@ const CHECKSUM = 0;
 const CHECKED_FROM = 8;
 const HEADER_CHECKSUM = 8;
 const LENGTH = 12;
-/** Offsets in a record's header: of its own position in the file, and of the file's synced length. */
+/**
+ * The offsets of two fields in a record's header. One holds the record's position in the file. The other
+ * holds how much of the file was synced when the record was written.
+ */
 export const RECORD_POSITION = 16;
 export const RECORD_DURABLE = 20;
 const TYPE = 24;

@@ -70,8 +70,7 @@ export interface SharedMemtable {
 type TombstoneFields = Pick<FragmentedTombstones, "starts" | "ends" | "sequences">;
 
 /**
- * The memory of a memtable without its entries. A new memtable can reuse the memory once the old memtable has
- * no readers.
+ * The arrays that a memtable allocates. A new memtable can reuse them once the old memtable has no readers.
  */
 export interface MemtableMemory {
   readonly data: MemtableNodes;
@@ -158,10 +157,11 @@ export class Memtable {
   }
 
   /**
-   * Copies the `count` encoded operations in `bytes[start, end)`, and numbers them from `sequence` on.
+   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on.
    *
-   * `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at, or -1 if there is none.
-   * No reader needs a replaced version above that number, so such a version is overwritten.
+   * `keepUpTo` is the newest sequence number at which a snapshot or an iterator reads, or -1 if there is
+   * none. If a key's previous version is newer than that, no reader needs it, so it is overwritten instead of
+   * kept.
    */
   insert(
     bytes: Uint8Array,
@@ -229,8 +229,8 @@ export class Memtable {
     const bucket = this.#newest.bucketOf(arena, key, 0, key.length, hash);
     let node = this.#newest.nodeIn(bucket);
     let keyStart = this.#newest.keyOffsetIn(bucket);
-    // The hash index gives the key's newest version. Its sequence number matters only if the reader has a
-    // snapshot or a range tombstone covers the key.
+    // `node` is the key's newest version, which is normally the answer. Check its sequence number only if it
+    // may be too new for a snapshot, or may be deleted by a range tombstone.
     if (node !== 0 && (sequence < SEQUENCE_MAX || coveringSequence !== 0)) {
       if (data.sequence(node) > sequence) node = this.#olderVersion(node, key, sequence);
       if (node !== 0 && data.sequence(node) < coveringSequence) return null;
@@ -312,8 +312,8 @@ export class Memtable {
     const weight = this.#count / samples;
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
-      // Vary the distance between samples. If two kinds of keys alternate, a fixed distance could hit only
-      // one.
+      // Vary the distance between samples. If two kinds of keys alternate, a fixed distance could sample only
+      // one kind.
       const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
       this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
       const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
@@ -321,7 +321,10 @@ export class Memtable {
     }
   }
 
-  /** Offers a sample of the keys in [gte, lt) as candidates for a random key, weighted by their size. */
+  /**
+   * Enters a sample of the keys in [gte, lt) into `lottery`, which picks one random key. A key's chance is
+   * proportional to the size of the key and its value.
+   */
   offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
     const entry = new Entry();
@@ -350,8 +353,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the node of the version of `key` that a reader at `sequence` sees, or 0 if there is none.
-   * `newest` is the node of the key's latest version, which must be too new for that reader.
+   * Finds the version of `key` that a reader at `sequence` sees, and returns its node, or 0 if there is none.
+   * Call it only if the key's latest version, the node `newest`, is too new for that reader.
    */
   #olderVersion(newest: number, key: Uint8Array, sequence: number): number {
     const data = this.#data;
@@ -360,7 +363,8 @@ export class Memtable {
       node = data.nodes[node + OLDER]!;
       if (node === 0 || data.sequence(node) <= sequence) return node;
     }
-    // In sorted order, the versions of a key are adjacent, newest first.
+    // The key has too many versions to follow one by one. Search the skip list instead, which holds a key's
+    // versions next to each other, newest first.
     this.#list.update(this.#count);
     const found = this.#list.atOrAfter(key, sequence);
     return found !== 0 && data.hasKey(found, key, 0, key.length) ? found : 0;

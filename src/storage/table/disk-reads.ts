@@ -29,7 +29,10 @@ const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
 /** The maximum number of queued reads that are tried in one turn of the event loop. */
 const PROBES_MAX = 1024;
-/** How often to check which fetches have arrived, so that a slow fetch does not hold up the later ones. */
+/**
+ * The interval at which all fetches are checked for completion. Without it, finished fetches would go
+ * unnoticed until the oldest one ends.
+ */
 const PROBE_MS = 4;
 const COLD_MS = 60_000;
 /** `shouldYield` becomes true once the blocking reads of a turn reach either limit. */
@@ -109,8 +112,8 @@ export class DiskReads {
     const { cached } = handle;
     const mayStart = this.mayWait || this.#mayStart(this.#wait);
     if (mayStart && cached?.read(target, length, position)) return length;
-    // Check `handle.cached` again: the read above may have shown that the file does not support non-blocking
-    // reads.
+    // Use `handle.cached`, not `cached`: the read above clears it if the file turns out not to support
+    // non-blocking reads.
     if (this.mayWait || handle.cached === undefined) return this.#block(handle, target, length, position);
     this.#wait ??= new DiskWait();
     const range = { handle, position, length };
@@ -129,8 +132,8 @@ export class DiskReads {
   }
 
   /**
-   * Returns an object with which to wait for the reads that missed the page cache since the last call, if
-   * any.
+   * Returns a `DiskWait` that ends when the data of the reads that have missed the page cache has arrived. It
+   * covers the reads since the previous call. Returns `undefined` if none of them missed.
    */
   takeWait(): DiskWait | undefined {
     const wait = this.#wait;
@@ -138,7 +141,10 @@ export class DiskReads {
     return wait;
   }
 
-  /** Closes a file whose last read has missed the page cache, once the fetch has ended. */
+  /**
+   * Closes `handle` once the data that its last read is waiting for has arrived. Call it only right after
+   * that read has thrown `NOT_IN_MEMORY`.
+   */
   closeAfterWait(handle: FileHandle): void {
     this.heldFiles++;
     this.#wait!.whenOver(() => {

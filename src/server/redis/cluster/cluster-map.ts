@@ -42,8 +42,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * Returns `undefined` until this node knows the shards. An empty topology would not do, because it would
-   * make Redis Cluster clients forget all nodes.
+   * Returns the cached topology, or `undefined` until this node knows the shards. It never returns an empty
+   * topology, which would make Redis Cluster clients forget all nodes.
    */
   topology(): Topology | undefined {
     const nowMs = this.#clock.nowMs();
@@ -102,8 +102,7 @@ export class ClusterMap implements ReplySink {
     const slot = slotOf(keys[0]!);
     for (let i = 1; i < keys.length; i++) if (slotOf(keys[i]!) !== slot) return CROSS_SLOT;
     const place = this.#placeOf(slot);
-    // Without a leader there is no node to redirect to: the command waits for one, as a forwarded command
-    // does.
+    // If no leader is known, do not redirect. The command is forwarded instead, and waits for an election.
     if (place === undefined || place.leader === null || place.leader === this.self) return undefined;
     if (readsStale && command.isRead && place.replicas.includes(this.self)) return undefined;
     const endpoint = this.endpointOf(place.leader);

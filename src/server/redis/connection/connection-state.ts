@@ -49,8 +49,9 @@ export function guardState(
     context.quit();
     return;
   }
-  // After a failed WATCH, make the next EXEC fail, by watching the keys without a token. Closing the
-  // connection is not safe: the client could reconnect and send the rest of its transaction without WATCH.
+  // A WATCH has failed, so make the next EXEC fail too: EXEC treats a key with the token `undefined` as
+  // changed. Closing the connection would not be safe, because the client could reconnect and send the rest
+  // of its transaction without WATCH.
   const { database, watched } = context;
   for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

@@ -31,7 +31,7 @@ interface Entry {
   early: Uint8Array | undefined;
   /** A long reply, such as a large array, that is written in parts and is not finished. */
   list: LongReply | undefined;
-  /** Called when the reply is in the output, before any later one. */
+  /** Called right after this reply is written to the output, and before the next reply is. */
   onWritten: (() => void) | undefined;
 }
 
@@ -59,14 +59,17 @@ export class ReplyQueue {
 
   #earlyBytes = 0;
   /**
-   * The last buffered reply. The next one shares its bytes if they are equal, as most replies to pipelined
-   * writes are.
+   * The most recently buffered reply. If the next reply is equal, it reuses this array instead of a copy.
+   * That is common: pipelined SETs all reply `+OK`.
    */
   #lastEarly: Uint8Array | undefined;
   /** The bytes that commands have reserved for replies that they have not written yet. */
   #reservedBytes = 0;
 
-  /** The writer between `begin` and `end`, and its state at `begin`. */
+  /**
+   * The writer of the reply in progress, from `begin` until `end`. The next two fields hold the writer's
+   * error count and length at the time of `begin`.
+   */
   #current: RespWriter | undefined;
   #errorsBefore = 0;
   #lengthBefore = 0;
@@ -143,7 +146,10 @@ export class ReplyQueue {
     this.#entry(position).isSuppressed = mode !== "on";
   }
 
-  /** Diverts the next reply at `position` to `take`. The client still awaits a reply at that position. */
+  /**
+   * Passes the next reply written at `position` to `take` instead of the client. The position stays open for
+   * another reply. EXEC uses this to collect several partial replies into one.
+   */
   capture(position: number, take: (reply: Uint8Array) => void): void {
     this.#captured = { position, take };
   }
@@ -245,7 +251,10 @@ export class ReplyQueue {
     this.end(this.#head);
   }
 
-  /** Reserves memory for a reply, or releases it if `bytes` is negative. Returns `false` over the limit. */
+  /**
+   * Reserves memory for a reply, or releases it if `bytes` is negative. Returns `false` if the reserved and
+   * the unread bytes now exceed `gatherBytesMax`.
+   */
   reserve(bytes: number): boolean {
     this.#reservedBytes += bytes;
     const unreadBytes = this.#connection.unreadBytes + this.#earlyBytes;
@@ -276,7 +285,8 @@ export class ReplyQueue {
     this.#deferred.answered(position);
     const mustWait = value !== undefined && !this.#hasRoom(position) && this.#isWanted(position);
     if (mustWait) this.#deferred.defer(position, read, value.length);
-    // This response may have freed reserved room, so let the flush try the deferred reads again.
+    // If `read` was a repeated read, the room reserved for its value is free again. Queue a flush, which
+    // repeats further deferred reads if they fit now.
     if (!this.#deferred.isEmpty) this.#connection.queueFlush();
     return mustWait;
   }
@@ -291,8 +301,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Whether the output has room for the reply at `position`. Buffered replies do not count against the oldest
-   * command, because they cannot be sent before its reply.
+   * Whether the output has room for the reply at `position`. For the oldest command, the buffered replies of
+   * later commands are ignored. They wait for its reply, so counting them could block it forever.
    */
   #hasRoom(position: number): boolean {
     const ahead = this.#connection.unreadBytes + this.#deferred.expectedBytes;

@@ -52,15 +52,16 @@ export class Scheduler {
   readonly #queued: ConflictTracker;
   #coordinated: ConflictTracker | undefined;
   /**
-   * The number of commands in the coordinator's queue that span groups. Single-group commands may join that
-   * queue only while this is above 0, or a chain of them could keep using the coordinator forever.
+   * The number of commands in the coordinator's queue that span groups. While it is above 0, a single-group
+   * command that depends on them may join the queue. Without this condition, a chain of dependent commands
+   * could keep using the coordinator forever.
    */
   #spanning = 0;
-  /** The direct reads that span groups. */
+  /** The pending reads that span groups and were sent without a queue. */
   #spanningReads: Set<PendingCommand> | undefined;
   /**
-   * `#mayLeave` is the number of pending scripts and EXECs that may use keys outside their own group. While
-   * it is above 0, the connection sends commands only to that group, `#soleGroup`.
+   * The number of pending scripts and EXECs that were sent to the group `#soleGroup`, but may also use keys
+   * of other groups. Until they have replied, the connection sends nothing to any other group.
    */
   #mayLeave = 0;
   #soleGroup = 0;
@@ -70,10 +71,13 @@ export class Scheduler {
    */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
-  /** The map that the pending commands were planned with. It is replaced only while no command is pending. */
+  /**
+   * The map from keys to groups by which the pending commands were routed. After a split, it is replaced only
+   * once no command is pending.
+   */
   #groups = ONE_GROUP;
   #waitingBytes = 0;
-  /** The command that all later ones wait for. */
+  /** A pending command that must run alone, such as BLPOP. All later commands wait for its reply. */
   #barrier: PendingCommand | undefined;
   #lone: PendingCommand | undefined;
 
@@ -174,7 +178,10 @@ export class Scheduler {
     return pipeline;
   }
 
-  /** Requeues the commands that the leader has not executed. Call it before the executed ones reply. */
+  /**
+   * Requeues the rest of a pipeline of which the leader has executed only the first commands. Call it before
+   * those first commands reply, or the queue could send later commands ahead of `rest`.
+   */
   putBack(rest: readonly PendingCommand[]): void {
     for (const { bytes } of rest) this.#waitingBytes += bytes;
     this.#queues[this.#queueIndexOf(rest[0]!)]!.putBack(rest);
@@ -199,8 +206,9 @@ export class Scheduler {
   }
 
   /**
-   * A command that was sent with no other command pending is not tracked. This method starts tracking it when
-   * a second command arrives. A write is recorded as if its queue had sent it.
+   * Starts to track the keys of `lone`, because a second command has arrived before its reply. If `lone` is a
+   * write that could have been queued, it is put into its queue and taken out again without being sent. Later
+   * writes then wait behind it, as behind any pipeline in flight.
    */
   #adopt(lone: PendingCommand): void {
     this.#lone = undefined;
@@ -217,8 +225,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` must wait because of a script or EXEC that may use keys outside its own group. Such a
-   * command must not be in flight together with a command for another group.
+   * Whether `next` must wait because of a script or EXEC that may use keys of several groups. Those keys are
+   * not known in advance, so the script or EXEC is never in flight together with a command for another group.
    */
   #mayMeetInOtherGroup(next: PendingCommand): boolean {
     if (this.#mayLeave > 0) return this.groupOf(next) !== this.#soleGroup;
@@ -242,8 +250,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` is a write of a key for which an unqueued write is in flight. Retries could then apply the
-   * two writes in the wrong order.
+   * Whether `next` writes a key that an unqueued write in flight may also write. `next` must then wait,
+   * because a retry of the earlier write could otherwise be applied after it.
    */
   #mayOvertakeWrite(next: PendingCommand): boolean {
     const mayBeRetried = next.writes && this.#client.database?.mode !== "quorum";
@@ -272,7 +280,7 @@ function goesToGroups({ route }: PendingCommand): boolean {
 
 /**
  * Whether a single-group command is small enough to go through the coordinator, whose size limits are lower
- * than a group's. LRANGE and RENAME, for example, are not, because they may read whole collections.
+ * than a group's. For example, LRANGE and RENAME do not qualify, because they may read whole collections.
  */
 function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
   if (plan === "local" || plan === "parts") return false;

@@ -60,7 +60,7 @@ const EXPONENT_MAX = 31;
  */
 export class CommandTimes {
   total = 0;
-  /** How many keys that GET, MGET and STRLEN have read were found, and how many were missing. */
+  /** The numbers of existing and of missing keys that GET, MGET and STRLEN have looked up. */
   hits = 0;
   misses = 0;
   /** Connections of any protocol that were refused because too many were open. */
@@ -107,7 +107,9 @@ export class CommandTimes {
     return this.#turn.nowMs();
   }
 
-  /** Records a command that has replied in the statistics, the slow log and the latency events. */
+  /**
+   * Adds a finished command to the statistics and, if it was slow, to the slow log and the latency events.
+   */
   answered(
     command: Command,
     args: Arguments,
@@ -115,7 +117,8 @@ export class CommandTimes {
     startedMs: number,
     hasFailed: boolean,
   ): void {
-    // Commands that started in earlier turns are often answered together, so they share one clock reading.
+    // Reading the clock takes time. For a command that started in an earlier turn, the cached time of this
+    // turn is precise enough. For a command that started in this turn, read the clock again.
     const endedMs = startedMs < this.#turn.firstMs ? this.#turn.nowMs() : this.#turn.look();
     const ms = endedMs - startedMs;
     const microseconds = Math.max(0, Math.round(ms * 1000));
@@ -157,7 +160,7 @@ export class CommandTimes {
     return this.#slow;
   }
 
-  /** The samples of each event, the oldest first, and its longest duration since the last reset. */
+  /** For each latency event, its samples (oldest first) and its longest duration since the last reset. */
   get events(): ReadonlyMap<string, { readonly samples: readonly LatencyEvent[]; readonly maxMs: number }> {
     return this.#events;
   }
