@@ -48,8 +48,8 @@ export interface Split {
   readonly kind: "split";
   readonly at: ShardId;
   /**
-   * If set, the shards from `at` on are deleted instead of moved. Recovery uses this for an outdated replica
-   * that has missed a split, if the group that was split off still has those shards on other nodes.
+   * If set, the shards from `at` on are deleted instead of moved. Recovery sets this on an outdated replica
+   * that has missed a split, so that the replica drops its stale copy of shards that other nodes now serve.
    */
   readonly discardsChild: boolean;
 }
@@ -196,8 +196,7 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
-  // The cast excludes `call`, which cannot occur here: the log has only types below 24, and `call`'s is
-  // higher.
+  // The cast is safe: the type byte of `call` is too high to occur in the log.
   return kind.decode(reader) as LoggedWrite;
 }
 

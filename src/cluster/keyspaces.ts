@@ -38,8 +38,8 @@ const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
   /**
-   * Called when the list of keyspaces changes, unless none is or was leaderless. `next` is the lowest id that
-   * is not assigned yet.
+   * Called when the list of keyspaces changes, if the old or the new list has a leaderless keyspace. `next`
+   * is the lowest id that is not assigned yet.
    */
   readonly onLeaderlessChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }
@@ -162,7 +162,8 @@ function create(
     );
     return created === undefined ? undefined : { kind: "integer", value: BigInt(created.id) };
   };
-  // If a keyspace with this request's token exists, the request is a retry: answer as the first time.
+  // A retry carries the same `token` as the first attempt. If that attempt has already created the keyspace,
+  // return the keyspace's id.
   const known = answer();
   if (known !== undefined) return known;
   const fault = (): ErrorResponse | undefined => {

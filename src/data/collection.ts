@@ -34,8 +34,8 @@ import type { Work } from "./work-meter.ts";
  */
 const WHOLE_BYTES_MAX = 160;
 /**
- * If the root has more edits than this, the whole metadata is logged, because each logged edit repeats the
- * key.
+ * If a command makes more edits than this in the root page, the key's whole value is logged instead of the
+ * edits. That is cheaper, because each logged edit repeats the key.
  */
 const ROOT_EDITS_MAX = 4;
 
@@ -87,7 +87,7 @@ export class Collection {
     return this.#transaction.work;
   }
 
-  /** Keeps at most this many unchanged pages in memory. */
+  /** Limits this collection's cache to `pagesMax` pages, not counting pages with unsaved changes. */
   limitCache(pagesMax: number): void {
     this.#pages.cleanPagesMax = pagesMax;
   }
@@ -123,7 +123,8 @@ export class Collection {
     const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
     if (!isNew) transaction.notify(this.#key, event);
-    // A stored collection lost its pages along with its last items, so `delete` need not look for them.
+    // A collection that was stored before has already freed its pages when its items were removed. The last
+    // argument tells `delete` not to look for pages.
     transaction.delete(this.#key, "del", !isNew);
   }
 
@@ -139,8 +140,8 @@ export class Collection {
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
     const before = fieldExpiryIn(decoded.header);
-    // The expiry index lists the key under its earliest deadline. If that has changed, write the whole
-    // metadata, because a splice does not update the index.
+    // The expiry index lists a hash under its earliest deadline. If the earliest deadline of a field has
+    // changed, write the key's whole value below, because a splice would not update that index.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
     if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);

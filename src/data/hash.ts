@@ -27,15 +27,18 @@ export const FIELDS_EXPIRED = "hexpired";
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
 /**
- * A hash with field deadlines is returned whole by one HSCAN up to this size, because programs expect that of
- * small hashes in Redis.
+ * One HSCAN returns all of a hash with field deadlines if the hash has at most this many bytes. Redis does
+ * the same for small hashes, and programs rely on it.
  */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
-/** Long names make removal slower, so a field counts as one more field for each KiB of its name. */
+/**
+ * Removing a field with a long name is slow. So it costs one extra unit of `RemovalBudget` for each KiB of
+ * its name.
+ */
 const NAME_BYTES_PER_REMOVAL = 1024;
 const RANK_BYTES = 8;
 
-/** How many more expired fields may be removed without a pause. */
+/** How many more expired fields the current log entry may remove. */
 export interface RemovalBudget {
   fields: number;
 }
@@ -144,7 +147,7 @@ export class Hash {
 
   /**
    * Removes expired fields, the oldest first, until the budget is spent. Returns whether expired fields
-   * remain. The hash must still have at least one live field.
+   * remain. Do not call this if all fields have expired; delete the key instead.
    */
   removeExpired(budget: RemovalBudget): boolean {
     const { tree } = this.collection;
@@ -215,9 +218,8 @@ export class Hash {
   }
 
   /**
-   * Returns a function that converts an index among the unexpired fields to an index among all stored fields.
-   * If only field 1 has expired, it maps 0 to 0 and 1 to 2. The generator yields so that the command can
-   * pause.
+   * Returns a function that finds the n-th unexpired field among all stored fields. For example, if the
+   * stored fields are a, b (expired) and c, the function maps 0 to 0 (a) and 1 to 2 (c).
    */
   *liveRanks(): Generator<void, (index: number) => number> {
     const { tree, work } = this.collection;
@@ -260,7 +262,10 @@ export class Hash {
     return { ranges, cursor: step.cursor };
   }
 
-  /** The number of stored fields, including expired ones. The `BY_FIELD` section begins at this rank. */
+  /**
+   * The number of stored fields, including expired ones. A field with a deadline has two extra items in the
+   * tree, which are subtracted.
+   */
   get #stored(): number {
     return this.collection.tree.size - 2 * this.#expiring;
   }

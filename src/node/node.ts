@@ -103,7 +103,8 @@ class Node implements FlotillaNode {
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
       upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
-      // Wait for every replica that this node should have. In a new cluster, they do not exist at first.
+      // Wait until this node has created a replica of every group in which it is a voter. In a new cluster,
+      // it has none at first.
       membership.replicaSets.every(
         ({ current }, shard) =>
           !current.voters.includes(this.#services.config.id) || host.replicaOf(shardId(shard)) !== undefined,

@@ -78,15 +78,12 @@ export function nextConfiguration(now: Configuration, members: Members): Configu
 }
 
 /**
- * Returns the next membership change that leads from `now` towards `desired`. The first change adds the new
- * members as learners, and removes the learners that are not desired. Later changes do as much of the rest as
- * is possible.
+ * Returns the next membership change that leads from `now` towards `desired`, or `undefined` if no change is
+ * needed or possible now.
  *
- * A learner becomes a voter once it has caught up (`mayVote`). If it has not, the change goes ahead without
- * promoting it. One of the voters that should leave then stays, a live one if possible, so that the group has
- * the desired number of voters.
- *
- * Returns `undefined` if no change is needed, or none is possible now.
+ * New members first join as learners, and unwanted learners are removed. A later change promotes the learners
+ * that have caught up (`mayVote`), and removes the unwanted voters. For each learner that cannot be promoted
+ * yet, one unwanted voter stays, preferably one that is up, so that the group has enough voters.
  */
 export function stepTowards(
   now: Configuration,
@@ -136,10 +133,15 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
  */
 export class ConfigurationHistory {
   #memberships: Membership[];
-  /** The index at which each member joined, if that configuration has been dropped from `#memberships`. */
+  /**
+   * The log index at which each member joined. It is stored here when the configuration that added the member
+   * is discarded from `#memberships`.
+   */
   readonly #joined = new Map<NodeId, LogIndex>();
 
-  /** Starts with the configuration `base`, followed by the later ones among the config entries `entries`. */
+  /**
+   * `base` is the first configuration. Config entries in `entries` with a higher index are added after it.
+   */
   constructor(base: Membership, entries: readonly Entry[]) {
     this.#memberships = [base];
     for (const entry of entries) if (entry.index > base.index) this.appended(entry);
@@ -156,8 +158,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * The index of the configuration that added `node`, or of the oldest known one if it was added earlier.
-   * `node` must be a member now. If it has left and rejoined, the last addition counts.
+   * Returns the log index at which `node`, a current member, last joined the group. If that was before this
+   * history begins, returns the index at which the history begins.
    */
   memberSince(node: NodeId): LogIndex {
     const absent = this.#memberships.findLastIndex(({ configuration }) => !isMember(configuration, node));

@@ -54,7 +54,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Gives another candidate at least `ticks` to win before this node campaigns. Applies only after `shorten`.
+   * Delays this node's campaign until at least `ticks` from now, so that another candidate has time to win.
+   * Does nothing unless `shorten` has cut the timeout.
    */
   postpone(ticks: number): void {
     if (this.#isShortened) this.#timeout = Math.max(this.#timeout, this.#elapsed + ticks);

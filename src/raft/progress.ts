@@ -23,8 +23,8 @@ export class Progress {
   /** The tick at which the leader last heard this follower, or else began to track it. */
   heardAt: number;
   /**
-   * Whether the follower has answered. An election, the end of an idle period or a broken connection resets
-   * it.
+   * Whether the follower has answered since the leader was elected. It is reset when the connection breaks,
+   * and when a quiescent group wakes up.
    */
   hasAnswered = false;
   /** The highest `readRound` of a heartbeat that the follower has answered. Reads wait for such answers. */
@@ -62,8 +62,9 @@ export class Progress {
   }
 
   /**
-   * Called when an idle group resumes its heartbeats. If the follower was active before the pause, it gets a
-   * full election timeout to answer again.
+   * Called when a quiescent group wakes up. The follower had no heartbeats to answer meanwhile, so that time
+   * must not count as silence. `wasActive` says whether the follower was responding before the group went
+   * idle.
    */
   slept(wasActive: boolean, now: number): void {
     this.hasAnswered = false;
@@ -88,8 +89,8 @@ export class Progress {
   wantsAppend(lastIndex: LogIndex): boolean {
     if (this.#state === "snapshot") return false;
     if (this.#nudge) return true;
-    // While the leader does not know whether the follower has the entry before `next`, it sends an append to
-    // find out, even if there are no new entries.
+    // A probe is due if there are entries to send. It is also due if the follower has not yet confirmed the
+    // entry before `next`, because the answer shows whether the follower has that entry.
     if (this.#state === "probe") {
       return !this.#probeSent && (this.#next <= lastIndex || this.#match < this.#next - 1);
     }
@@ -98,8 +99,8 @@ export class Progress {
   }
 
   /**
-   * Notes that the follower wants to hear of the next commit at once. It asks with a heartbeat reply. Does
-   * nothing if the follower already knows that all its entries are committed.
+   * Called when the follower asks to be sent the commit index as soon as it advances. Does nothing if the
+   * follower already knows that all its entries are committed.
    */
   mayAskForCommit(commit: LogIndex): void {
     if (this.#match <= this.#toldCommit) return;
@@ -167,8 +168,8 @@ export class Progress {
   }
 
   /**
-   * Called when sending a snapshot has failed. The follower may have received it nevertheless, so the leader
-   * first tries an append from `first`, the start of its log.
+   * Called when sending a snapshot has failed. The snapshot may have arrived nevertheless. To find out, the
+   * leader next sends an append that starts at `first`, the first index of its log.
    */
   missedSnapshot(first: LogIndex, now: number): void {
     if (this.#state === "snapshot") this.waitAt(first, now);
@@ -223,8 +224,9 @@ export class Progress {
   }
 
   /**
-   * Called when the follower answers a heartbeat. If an append has been unanswered for `ticks` ticks, it was
-   * probably lost. The leader then repeats its probe, or sends an empty append to find out what has arrived.
+   * Called when the follower answers a heartbeat. If an append is still unanswered after `ticks` ticks, the
+   * append was probably lost. The leader then sends another one, possibly empty, to find out what has
+   * arrived.
    */
   answeredHeartbeat(now: number, ticks: number): void {
     if (now - this.#waitingSince < ticks) return;

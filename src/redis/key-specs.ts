@@ -11,8 +11,10 @@ export interface KeySpec {
   /** The keys begin after this word, such as STREAMS in XREAD. */
   readonly keyword?: string;
   /**
-   * The offset of the last key from the first, or -1 for the last argument. `counted` means that the number
-   * of keys precedes the keys, as in EVAL.
+   * Where the keys end:
+   * - 0 or more: the last key is this many arguments after the first key.
+   * - -1: the keys continue to the last argument.
+   * - `counted`: an argument gives the number of keys, as the 2 does in `EVAL script 2 a b`.
    */
   readonly last: number | "counted";
   readonly step: number;

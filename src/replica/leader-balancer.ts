@@ -5,10 +5,13 @@ import type { Replica } from "./replica.ts";
 const STEADY_MS = 2000;
 /** After an operator has moved a leadership, the balancer leaves it in place for this long. */
 export const HELD_MS = 300_000;
-/** At most this many leaderships leave a node in one round, so that clients meet few redirects at a time. */
+/**
+ * The maximum number of leadership transfers that a node starts at once, so that clients meet few redirects
+ * at a time.
+ */
 const TRANSFERS_MAX = 4;
 
-/** The nodes that should lead a group, best first; empty: the cluster has no preference. */
+/** Returns the nodes that should lead a group, best first. The list is empty if there is no preference. */
 export type LeaderPreference = (group: GroupId) => readonly NodeId[];
 
 /**
@@ -108,8 +111,9 @@ export class LeaderBalancer {
   }
 
   /**
-   * Returns a member that can take over the leadership at once, if this node leads and there is one. Repeated
-   * calls choose the same member, because the one chosen earlier may already be campaigning.
+   * Returns a follower that is caught up and willing to lead, or `undefined` if there is none or this node
+   * does not lead. The choice is not random, because a follower chosen by an earlier call may already be
+   * campaigning.
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;
@@ -117,7 +121,10 @@ export class LeaderBalancer {
     return able[replica.group % able.length];
   }
 
-  /** Returns when a new replica may campaign: `settleMs` after a majority of its group was connected. */
+  /**
+   * Returns the time at which a new replica may campaign: `settleMs` after it has both been added and become
+   * connected to a majority of its group.
+   */
   #dueMs(replica: Replica, addedMs: number): number {
     const { voters } = replica.members;
     if (voters.length <= 1) return addedMs;

@@ -48,16 +48,16 @@ const FORMER_LEADER_MS = 50;
 const DELAYED_MS = 100;
 
 /**
- * Sends the requests for one group in arrival order, and retries them. A write first waits for a sequence
- * number in this node's session of its home shard, so it is applied once however often it is sent.
+ * Sends the requests for one group in arrival order, and retries them. Before a write is sent, it gets a
+ * sequence number from this node's session, so it is applied only once however often it is sent.
  *
  * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in
- * the original order. A leader may still reject one write and accept the next, for example when it abandons a
- * leadership transfer. If the two may be pipelined writes of one key, a retry would reorder them, so the
- * first write fails instead.
+ * the original order. But a leader may reject write A and accept the later write B, for example when it
+ * abandons a leadership transfer. If A and B may write the same key, A then fails, because a retry would
+ * apply it after B.
  *
- * After a split, the queue likewise waits for the requests in flight, and is then replaced by one queue for
- * each new group.
+ * After a split, the queue also waits for the requests in flight. It is then replaced by one queue for each
+ * new group.
  */
 export class ForwardingQueue {
   readonly #deps: QueueDependencies;
@@ -81,8 +81,8 @@ export class ForwardingQueue {
   /** A node that has fallen silent. It gets no requests until this node hears from it again. */
   #silent: NodeId | undefined;
   /**
-   * A node that passes requests on while this node knows no leader. It gets one request at a time until one
-   * succeeds.
+   * Another replica that forwards requests to the leader while this node cannot. The relay gets only one
+   * request at a time until a request has succeeded (`#isRelayProven`).
    */
   #relay: NodeId | undefined;
   #isRelayProven = false;
@@ -187,8 +187,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Sends the waiting requests at the end of the turn. Sending at once could reenter a local replica, which
-   * responds while it applies an entry.
+   * Sends the waiting requests at the end of the turn. The caller may be handling a response of a local
+   * replica, which is still applying an entry and must not be given a new request now.
    */
   #scheduleSend(): void {
     if (this.#isSendScheduled) return;
@@ -237,7 +237,8 @@ export class ForwardingQueue {
   }
 
   #needsSequence({ shard, request, session, mayHaveHappened }: PendingRequest): boolean {
-    // A write may move from an expired session to a new one only if it was certainly not applied.
+    // If the write's session has expired, the write needs a number in the new session. That is allowed only
+    // if no earlier attempt can have been applied, because the new session would not detect the duplicate.
     if (session !== 0) return session !== this.#deps.sessionOf(shard).id && !mayHaveHappened;
     return this.#mode.needsSession(shard, request);
   }
@@ -283,7 +284,8 @@ export class ForwardingQueue {
     }
     if (session === 0) return;
     stamped.stamp = NO_SESSION;
-    // If the request was rejected synchronously, `pending.request` may now be a copy with the stamp.
+    // If the request was rejected during the send, `#wait` has replaced it with a copy. Remove the stamp from
+    // that copy too.
     (pending.request as typeof stamped).stamp = NO_SESSION;
   }
 
@@ -326,8 +328,9 @@ export class ForwardingQueue {
         // one. If the client set it, a retry would fail again.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // Retry if the caller cannot: an earlier attempt may have been applied, or the write comes from a
-        // Redis client, which does not retry.
+        // Normally the client gets this error, and retries. The queue retries in two cases: if an earlier
+        // attempt may have been applied, and for a write of a Redis client, because Redis clients do not
+        // retry.
         return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
@@ -343,8 +346,9 @@ export class ForwardingQueue {
   }
 
   /**
-   * Whether the request is so large that executing it may have cost the coordinator its leadership, by
-   * delaying its heartbeats. A retry would do the same to the next coordinator.
+   * Whether a very large request may have made the coordinator lose its leadership, by running for so long
+   * that no heartbeats were sent. The request is not retried then, because it would stall the next
+   * coordinator too.
    */
   #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
     const { clock, limits } = this.#deps;
@@ -352,8 +356,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * After a request's first failure, gives it at least `waitMs / 2` more, so that it can outlast an election.
-   * The total wait stays within `2 * waitMs`.
+   * Extends a request's timeout after its first failure, so that the request can wait for a new leader to be
+   * elected. It gets up to `waitMs / 2` from now, but no more than `2 * waitMs` in total.
    */
   #allowForElection(pending: PendingRequest): void {
     if (pending.hasFailedBefore) return;
@@ -374,7 +378,7 @@ export class ForwardingQueue {
 
   #requeue(pending: PendingRequest): void {
     this.#isSuspended = true;
-    // A failed `openSession` is not queued, because the first waiting write sends a new one.
+    // A failed `openSession` is dropped. The next write that needs the session sends a new `openSession`.
     if (pending === this.#opening.get(pending.shard)) this.#opening.delete(pending.shard);
     else this.#wait(pending);
   }
@@ -407,8 +411,8 @@ export class ForwardingQueue {
   }
 
   #expire(): void {
-    // Expire nothing while the waiting requests are only held up by earlier ones that a leader is working on.
-    // The requests in flight have their own timeout.
+    // Do not time out requests that are merely queued behind the requests in flight. The requests in flight
+    // have their own timeout, so this wait is limited too.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {

@@ -331,8 +331,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   #acceptFor(protocol: ClientProtocol, connection: Connection): void {
     const { connectionsMax, handshakesMax } = this.#parts.limits;
     if (this.#phase !== "serving") connection.finish();
-    // `handshakesMax` connections are allowed beyond `connectionsMax`. Clients of this port may take only
-    // half of them, so that peers can still connect.
+    // The node accepts `handshakesMax` connections beyond `connectionsMax`. Clients of this port may use only
+    // half of that reserve, so that peers can still connect.
     else if (this.#clients.size >= connectionsMax + handshakesMax / 2 || !this.#makeRoom()) {
       this.#refuse(connection, protocol.refusal());
     } else {

@@ -30,11 +30,12 @@ export class GroupReports {
   }
 
   /**
-   * Returns a report for each group that this node leads and whose members, shards or pinning differ from the
-   * metadata. The report is repeated until the metadata matches.
+   * Returns a report for each group that this node leads, if the metadata is out of date on the group's
+   * members, its shards, or whether it is pinned. The report is repeated until the metadata matches.
    *
-   * A new leader also reports unchanged members, once. Its predecessor may have begun to add a node without
-   * committing the change. Only a report from a newer term tells that node that it is not a member.
+   * A new leader also sends one report if nothing has changed. The previous leader may have begun to add a
+   * node without committing the change, and that node needs a report from a newer term to learn that it is
+   * not a member.
    */
   take(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;
@@ -65,7 +66,10 @@ export class GroupReports {
     return reports;
   }
 
-  /** True once a second. In between, idle groups are skipped, because they rarely have anything to report. */
+  /**
+   * Whether to check idle groups too. That happens only once a second, because they rarely have anything to
+   * report.
+   */
   #mustCheckAll(nowMs: number): boolean {
     if (nowMs < this.#checkedAllMs + REPORT_AGAIN_MS) return false;
     this.#checkedAllMs = nowMs;

@@ -32,7 +32,7 @@ export class KeptPages implements BufferSource {
     this.#pagesMax = Math.ceil(bytesMax / KEPT_PAGE_BYTES);
   }
 
-  /** The caller owns the buffer. */
+  /** Returns a buffer for a page of `size` bytes. The caller owns the buffer. */
   take(size: number): PageBuffer {
     if (size >= BUFFER_BYTES) return newBuffer(size + 1);
     // A small page gets a small buffer, because one command may open very many small collections.

@@ -182,7 +182,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-/** An MSET starts another batch for a shard once the last one has this many bytes of keys and values. */
+/** A large MSET is divided into batches. A batch is full at this many bytes of keys and values. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const BAD_KEY_COUNT = "ERR invalid numkeys value";
 const INT64_MIN = -(1n << 63n);
@@ -334,8 +334,8 @@ function setManyAndExpire(transaction: Transaction, args: Arguments, reply: Repl
 }
 
 /**
- * Divides the pairs of an MSET into atomic batches. Pairs that all share a slot form one batch if their
- * number allows it. Otherwise each shard gets its own batches, of limited size.
+ * Divides the pairs of an MSET into atomic batches. If all keys have the same slot, and there are at most
+ * `BATCH_KEYS_MAX`, they form one batch. Otherwise each shard gets its own batches, of limited size.
  */
 function batchesOf(entries: readonly KeyValue[], scope: Scope): readonly (readonly KeyValue[])[] {
   const first = slotOf(entries[0]!.key);

@@ -45,7 +45,10 @@ const NEWER_COMMAND = "the node that leads the keys runs an earlier version, whi
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
-/** No client sees this error, because the step runs again when the data has arrived. */
+/**
+ * Ends a command early while data is fetched from the disk. No client sees this error, because the step runs
+ * again when the data has arrived.
+ */
 const NOT_FETCHED = "ERR an earlier command of the transaction waits for the disk";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** The maximum encoded size of a published message, apart from its channel and content. */
@@ -73,7 +76,10 @@ export class Execution implements Environment, ScriptCaller {
   /** Whether the current step has run only commands that neither write nor publish. */
   isRead = true;
   mayBlock = false;
-  /** Set if the runner or the coordinator may discard the current step and run it again. */
+  /**
+   * Set if the current step may be rolled back and run again. A Lua function must then save its library's
+   * variables first, so that they can be restored.
+   */
   discardRisk: DiscardRisk | undefined;
   /** Set by a blocking command that has found nothing: the keys that it waits for, and its timeout. */
   wait: Wait | undefined;
@@ -246,9 +252,10 @@ export class Execution implements Environment, ScriptCaller {
     const { scope } = this.#transaction;
     let { discardRisk } = this;
     if (functionName !== undefined && scope.mayMiss) {
-      // A function may change the variables of its library. To run it again after a cache miss, the variables
-      // must be saved first, which is expensive. So a function normally waits for the disk instead. Only if
-      // misses are likely (`isCold`) are its declared keys fetched first, and its variables saved.
+      // If a key is not in memory, a step is normally rolled back and run again. For a Lua function, that
+      // requires saving its library's variables first, which is expensive. So a function blocks on the disk
+      // instead. The exception is when recent reads have needed the disk (`isCold`): then the function's
+      // declared keys are fetched in advance, and its variables are saved.
       if (scope.isCold) for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";
@@ -282,9 +289,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Whether a read may pause and send its reply in parts. SORT_RO with a `*` pattern finds its keys as it
-   * runs, so it may meet a locked key or a key of another group, and then has to start again. That is
-   * impossible once a part of the reply was sent, so it pauses only if it can meet no such key.
+   * Whether a read may pause and send its reply in parts. A read that has sent a part cannot start again, so
+   * it must not pause if it might still meet a locked key or a key of another group. That can happen to
+   * SORT_RO with a `*` pattern, which discovers its keys as it runs.
    */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
@@ -306,8 +313,8 @@ export class Execution implements Environment, ScriptCaller {
     nesting: Nesting | undefined,
     allowsOom = false,
   ): string | undefined {
-    // The meter starts its clock only after some work was charged. Charge for the arguments now, so that a
-    // command with very many arguments is timed from its start.
+    // `work` starts to measure CPU time only once some work has been charged to it. Charge the arguments now,
+    // so that a command with very many arguments is timed from its start.
     this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
@@ -330,7 +337,7 @@ export class Execution implements Environment, ScriptCaller {
     work.hold(heldBytes - work.heldBytes);
     const microseconds = Math.round((node.clock.nowMs() - startMs) * 1000);
     node.statistics.count(command.name, microseconds, error !== undefined);
-    // A script may catch the error of a command, so such an error is counted only if it becomes the reply.
+    // Count the error only within MULTI. A script may catch the error, so that the client never sees it.
     if (error !== undefined && nesting === "multi") node.statistics.countError(error);
     return error;
   }
@@ -359,8 +366,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
-      // A lookup that needs the disk throws, possibly in the middle of a write. The later commands of a MULTI
-      // block or script still run, so roll back now, or they would see a half-written collection.
+      // A lookup throws if its data is not in memory, which may leave a collection half written. Roll back
+      // now, so that the later commands of a MULTI block or script do not see that collection.
       if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
@@ -398,14 +405,14 @@ export class Execution implements Environment, ScriptCaller {
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
     const { replyBytesMax } = this.node;
-    // A reply can be sent in parts only if the sender has asked for that by passing a cursor.
+    // A query without a cursor cannot get its reply in parts, so the whole reply must fit into one response.
     const mustFit = this.#input.request.kind === "query" && this.#input.pipeline.cursor === undefined;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
       const isSkipped =
         series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
       if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
-      // The client's node handles this error by reading the keys of the MGET one by one.
+      // If the reply of an MGET does not fit, abort. The client's node then reads the keys one by one.
       if (mustFit && nesting === undefined && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
@@ -452,7 +459,10 @@ export class Execution implements Environment, ScriptCaller {
   }
 }
 
-/** PUBLISH (`afterWrites`) counts as a write, as it does in Redis. */
+/**
+ * Whether the command writes or publishes. `afterWrites` is the `access` of PUBLISH, which Redis counts as a
+ * write.
+ */
 function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";
 }

@@ -24,7 +24,8 @@ export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, comma
     scope.confine(shard);
     for (const key of keys) scope.use(scope.shardOf(key));
   }
-  // A long read may pause and continue on a snapshot, so all its keys must be unlocked before it begins.
+  // Check the locks of all keys now. A long read may pause and continue on a snapshot, and cannot wait for a
+  // lock at that point.
   if (scope.mayMeetObstacle) for (const key of keys) scope.expectUnlocked(scope.shardOf(key), key);
   return true;
 }

@@ -10,9 +10,9 @@ import { PrefetchingWork } from "./prefetching-work.ts";
 const AHEAD_BYTES_MAX = 256 * 1024;
 
 /**
- * Keeps a replica from waiting for the disk while it applies an entry. An edit, such as that of APPEND, needs
- * the stored value, and applying cannot be rolled back. So the replica applies an entry only once those
- * values are in memory.
+ * Fetches the values that an entry needs from the disk before the entry is applied. For example, applying an
+ * APPEND needs the key's old value. Applying cannot be interrupted, so reading that value only then would
+ * block the node.
  */
 export class ApplyLookAhead {
   readonly #data: GroupData;
@@ -41,9 +41,9 @@ export class ApplyLookAhead {
     const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // If this node proposed the entry, it has just read the values, so they are normally in memory. But it
-    // may have read a page from its cache of decoded pages, while applying needs the stored page. So the
-    // leader prefetches too if reads have lately needed the disk (`isCold`).
+    // A leader has just read the values for its own entry, so it normally skips the prefetch. It does not
+    // skip it if recent reads have needed the disk (`isCold`): the leader may have used a cached, decoded
+    // copy of a page, and applying needs the stored page, which may be on the disk.
     if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {
@@ -68,7 +68,10 @@ export class ApplyLookAhead {
     return commands;
   }
 
-  /** Returns `undefined` if the entry has no commands or is malformed. Applying it will report the damage. */
+  /**
+   * Returns `undefined` if the entry has no commands or is malformed. A malformed entry is reported later,
+   * when it is applied.
+   */
   #decode(entry: Entry): readonly LogCommand[] | undefined {
     if (entry.kind !== "commands") return undefined;
     const reader = this.#reader;

@@ -21,9 +21,10 @@ type Waits = Map<number, Wait>;
 const [ANY_KEY, ALL_KEYS] = [" any", " all"];
 
 /**
- * The writes that wait for the disk, or for room in their keyspace. A client of the binary protocol may send
- * several writes of a key without waiting for the responses, so later writes of a parked write's key are
- * parked too, to keep their order. A Redis connection orders its calls by itself.
+ * The writes that wait for the disk, or for room in their keyspace.
+ *
+ * While a write of a key is parked, later writes of that key are parked too, so that they cannot overtake it.
+ * Only clients of the binary protocol need this, because a Redis connection orders its own commands.
  */
 export class ParkedWrites<Queued extends Write> {
   bytes = 0;
@@ -85,8 +86,8 @@ export class ParkedWrites<Queued extends Write> {
 }
 
 /**
- * Returns the names under which `#byKey` lists a write, each prefixed with the keyspace. A `clear` has the
- * one name `ofClear`. Any other write has one name for each of its keys, plus the name `withKeys`.
+ * Returns the keys that a write uses, as strings prefixed with the keyspace. The caller chooses two pseudo
+ * keys: `withKeys` is added to the keys of an ordinary write, and `ofClear` is the only key of a `clear`.
  */
 function namesOf(request: GroupWrite, withKeys: string, ofClear: string): readonly string[] {
   const keys = nativeKeysOf(request).map((key) => `:${nameOfBytes(key)}`);

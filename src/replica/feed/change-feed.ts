@@ -35,19 +35,22 @@ export interface ChangeFeedDependencies {
   readonly logStore: Pick<LogStore, "group">;
   readonly history: () => string;
   readonly sizes: FeedSizes;
-  /** How far the data of a leader may be out of date. Infinite on a follower. */
+  /**
+   * How many milliseconds the replica's data may be out of date. It is `Infinity` unless the replica is the
+   * leader.
+   */
   readonly ageMs: (replica: Replica) => number;
   readonly authorize: (request: Changes) => ErrorResponse | undefined;
 }
 
 /**
- * Idle watchers get a new position this often. The interval bounds how much of the log they must read again
- * after a failover.
+ * A request waits at most this long for changes. Even an empty response advances the watcher's position in
+ * the log, so the watcher has little to read again after a failover.
  */
 const WAIT_MS_MAX = 2500;
 /**
- * A lower limit on the wait that a client may ask for. When one waiting request times out, all those of its
- * group are answered, so a very short wait would make all other watchers poll as often.
+ * A request that waits for changes waits at least this long. When one request times out, all waiting requests
+ * of its group are answered. So without a minimum, one client could make all watchers poll rapidly.
  */
 const WAIT_MS_MIN = 100;
 /** A leader that has not heard from a majority for this long may have been replaced. */
@@ -121,7 +124,8 @@ export class ChangeFeed {
   };
 
   /**
-   * Responds to the read, or makes it wait for changes. Returns the cost, which limits the work of a turn.
+   * Responds to the read, or makes it wait for changes. Returns an estimate of the work done, which counts
+   * toward `COST_PER_TURN`.
    */
   #serve(read: FeedRead): number {
     const { request, replica, from } = read;
@@ -185,8 +189,9 @@ export class ChangeFeed {
       this.#waiting.set(first, waiting);
     }
     waiting.add(read, this.#deps.clock.nowMs());
-    // A backup (a request without filters) waits until the feed is complete up to some time. In a group that
-    // the coordinator has used, only a new entry advances that time, so propose an empty entry.
+    // A request without filters comes from a backup, which waits until the group's time has passed a certain
+    // point. If the group has taken part in transactions across groups, its feed reports only log time, which
+    // stands still while the group is idle. So propose an empty entry to advance the log time.
     const { replica, request } = read;
     if (
       request.filters === undefined &&
@@ -197,27 +202,29 @@ export class ChangeFeed {
   }
 
   /**
-   * Returns a lower bound on the time of all changes after `page`. A transaction across groups is dated by
-   * its commit at the coordinator, which comes before its entry in this log. But that commit is never earlier
-   * than the transaction's first lock, nor than the previous commit that this group applied.
+   * Returns a time such that no change after `page` is dated earlier.
+   *
+   * The time of the page is not enough, because a transaction across groups is dated by its commit at the
+   * coordinator, and reaches this log later. Two lower bounds hold for the time of that commit: the time of
+   * the transaction's first lock, and the time of the previous commit that this group applied.
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
     const { locks, machine, logTimeMs } = replica;
     const locksChangedMs = machine?.locks.changedMs;
     const isAtEnd = page.next.index > replica.appliedIndex;
-    // The bound below depends on the locks that were held at the end of the page. They are unknown if the
-    // locks have changed since or a split has moved shards, so use the time of the last commit then.
+    // If the locks have changed since the end of the page, or the group has split, the current locks say
+    // nothing about that point in the log. Fall back to the time of the page's last commit across groups.
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
     const timeMs = Math.min(
       isAtEnd ? logTimeMs : page.timeMs,
       locks.held?.sinceMs ?? Number.POSITIVE_INFINITY,
     );
-    // An idle leader may report its clock instead of the log time. If the next leader's clock is behind, a
-    // later write may get an earlier time. That is tolerable within one group, but a backup could then
-    // include only half of a transaction across groups. So a group that the coordinator has used never does
-    // this.
+    // An idle leader may report its clock, which is ahead of the log time. That is slightly unsafe: if the
+    // next leader's clock is behind, a later write may be dated earlier. A backup could then include only
+    // half of a transaction across groups. So a group that has taken part in such transactions keeps to log
+    // time.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
     return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
   }

@@ -42,7 +42,10 @@ export class ReadQueue {
   #gathered: WaitingRead[] = [];
   #gatheredForLease: WaitingRead[] = [];
   #rounds: Round[] = [];
-  /** Confirmed reads that met an expired key and wait for the log time to advance. Sorted by index. */
+  /**
+   * Reads that found a key whose deadline has passed by the clock, but not yet in log time. They wait for an
+   * entry that advances the log time. Sorted by that entry's index.
+   */
   #late: ReadyReads[] = [];
 
   get hasUnconfirmed(): boolean {
@@ -62,12 +65,13 @@ export class ReadQueue {
   }
 
   /**
-   * Puts the gathered reads into rounds, whose numbers `open` returns. If it returns `undefined`, this node
-   * does not lead, and the reads get `refusal`. Returns the number of refused reads.
+   * Assigns the gathered reads to ReadIndex rounds. `open` returns the number of the round to join, or
+   * `undefined` if this node is not the leader; the reads then fail with `refusal`. Returns the number of
+   * failed reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
-    // Submit the lease reads first. If the other reads had already opened a round, the lease reads would join
-    // it and wait for a majority.
+    // Submit the lease reads first. Otherwise they would join the round that the other reads open, and would
+    // needlessly wait for a majority.
     const byLease = this.#gatheredForLease;
     const byQuorum = this.#gathered;
     let refused = 0;
@@ -105,7 +109,10 @@ export class ReadQueue {
     );
   }
 
-  /** Puts confirmed reads back, to be served once the entry at `index` has advanced the log time. */
+  /**
+   * Makes reads wait until the entry at `index` is applied. That entry advances the log time, so that keys
+   * whose deadline has passed count as expired.
+   */
   wait(reads: readonly WaitingRead[], index: LogIndex): void {
     this.#late.push({ index, reads, hasWaited: true });
   }

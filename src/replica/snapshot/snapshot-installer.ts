@@ -26,7 +26,10 @@ export class SnapshotInstaller {
   readonly #exchange: SnapshotExchange;
   /** The received snapshot, until the core has decided about it. */
   #arrived: WholeSnapshot | undefined;
-  /** The installation in progress: the Output that asked for it waits until the snapshot is durable. */
+  /**
+   * The installation in progress. `output` is the work that the Raft core returned along with the snapshot.
+   * It is held back until the snapshot is durable.
+   */
   #installing: { readonly output: Output; isDurable: boolean } | undefined;
 
   constructor(deps: Dependencies, core: RaftCore, exchange: SnapshotExchange) {
@@ -40,9 +43,9 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Whether the received snapshot lacks `shard`, because a split has moved it to another group. The replica
-   * must stop serving that shard even before `begin`, because the Raft core already uses the snapshot's
-   * members.
+   * Whether a snapshot has arrived that does not include `shard`, because the group has split. If so, the
+   * replica must stop serving the shard at once. It cannot wait for `begin`, because the Raft core has
+   * already switched to the snapshot's members.
    */
   excludes(shard: ShardId): boolean {
     return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;

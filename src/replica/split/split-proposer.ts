@@ -27,9 +27,9 @@ export interface ProposerDependencies {
 const HOLD_TICKS_MIN = 2;
 
 /**
- * Proposes a split on the leader. It first holds new writes back until the whole log is applied and every
- * member has it. So no write is in flight during the split, and no member misses the split by getting a
- * snapshot.
+ * Proposes a split on the leader. It first holds back new writes until the whole log is applied and every
+ * member has the whole log. So no write is in flight during the split, and every member applies the split's
+ * entry instead of skipping it with a snapshot.
  */
 export class SplitProposer {
   readonly #deps: ProposerDependencies;
@@ -47,7 +47,10 @@ export class SplitProposer {
     return this.#request !== undefined;
   }
 
-  /** Starts an attempt if it can succeed. The caller repeats the request until the group has split. */
+  /**
+   * Starts to hold back writes for a split. Does nothing if the split cannot succeed now, for example because
+   * a member is down. The caller repeats the request until the group has split.
+   */
   request(request: SplitRequest): void {
     const { core } = this.#deps;
     if (this.holdsWrites || !this.#isAllowed(request)) return;
@@ -69,8 +72,8 @@ export class SplitProposer {
   }
 
   /**
-   * Proposes the split if the group is ready. The write queue then executes nothing until the entry is
-   * applied.
+   * Proposes the split once the whole log is applied and every member has it. Later writes wait in the write
+   * queue until the split is applied.
    */
   advance(): void {
     const request = this.#request;

@@ -127,9 +127,7 @@ export class EntryEncoder {
 
 /** Reads the data of a `commands` entry. Reusable. */
 export class EntryReader {
-  /**
-   * The version of Flotilla that runs on this node. Commands that this version does not support are refused.
-   */
+  /** The running version of Flotilla. `next` throws if a log command needs a newer version. */
   readonly program: Program;
   readonly #reader = new CborReader(new Uint8Array(0));
   #data: Uint8Array = new Uint8Array(0);

@@ -54,7 +54,10 @@ export class Overlay {
   #pagesIndexed = 0;
   /** Buffers for edited values. All of them become free for reuse when `#index` is cleared. */
   readonly #buffers = new BufferPool();
-  /** The revision of the last mutation that gave a key a deadline or pages. */
+  /**
+   * The revision of the last mutation that set a deadline or wrote a page. Until it is applied,
+   * `mayHaveDependents` must return `true`.
+   */
   #dependentsRevision = 0;
   #lastKey: Uint8Array | undefined;
   #lastName = "";
@@ -78,8 +81,8 @@ export class Overlay {
   }
 
   /**
-   * Whether any key of the keyspace shard may have dependents: pages, or a row in the expiry index. A write
-   * that replaces a key must delete the key's dependents.
+   * Whether any key of the keyspace shard may have dependents. These are data stored apart from the key: the
+   * pages of a collection, or an item in the expiry index. Overwriting a key must delete its dependents.
    */
   mayHaveDependents(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
     const { revision, withDependents } = this.#data;
@@ -137,8 +140,8 @@ export class Overlay {
   }
 
   /**
-   * Like `getPage`, but returns `undefined` for a missing page. May return a page that a pending write
-   * deletes.
+   * Returns a page of a collection, or `undefined` if the page is missing. A page may still be returned
+   * although a pending write deletes it. The bytes are borrowed until the next read.
    */
   findPage(
     shard: ShardId,

@@ -47,20 +47,25 @@ type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 interface QueuedWrite extends WaitingWrite {
   readonly home: ShardId;
   request: GroupWrite;
-  /** A copy of `request.stamp`, which the forwarder resets right after it has sent the request. */
+  /**
+   * The write's session and sequence number. They are copied from `request.stamp`, because `ForwardingQueue`
+   * clears that field right after sending the request.
+   */
   readonly stamp: SessionStamp;
   readonly bytes: number;
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
   readonly arrival: number;
   missedRuns: number;
-  /** The cached result of `isUrgent`. It is computed only while `WritePacer` holds back writes. */
+  /** Whether the write may run even while writes are throttled. It is computed when first needed. */
   isUrgent: boolean | undefined;
 }
 
 /**
- * An idle leader logs an empty entry when log time is this far behind its clock. The shorter lag applies if
- * the group has keys with deadlines, because a stale read may return an expired key until log time passes its
- * deadline. Otherwise, the lag only makes the engine keep other groups' expired keys for longer.
+ * An idle leader logs an empty entry when log time has fallen this far behind its clock.
+ *
+ * `EXPIRY_LAG_MS` applies if the group has keys with deadlines, because a stale read may return an expired
+ * key until log time passes the deadline. Otherwise the longer `IDLE_LAG_MS` applies. Even that lag needs a
+ * limit, because the engine is shared, and a lagging group keeps it from dropping other groups' expired keys.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -101,9 +106,9 @@ export class WriteQueue {
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
   /**
-   * How many of the queued writes are in the entry that is being built. `add` must insert after them. It can
-   * run while an entry is being built, because a write may wake a blocked client, which then queues its own
-   * write.
+   * How many writes at the front of `#queue` are already in the entry that is being built. A write that skips
+   * the queue must be inserted after them. Writes can arrive during the build: for example, LPUSH wakes a
+   * client in BLPOP, which queues its pop.
    */
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
@@ -111,11 +116,11 @@ export class WriteQueue {
   #arrivals = 0;
   readonly #expiry: PrefetchingWork;
   readonly #eviction: Eviction | undefined;
-  /** The term to which the executor's pending writes belong. */
+  /** The term in which this node leads, or `undefined` if it does not lead. `#followTerm` updates it. */
   #term: Term | undefined;
   /**
-   * Writes wait until the entry at this index is applied. They could not see that entry's effects earlier,
-   * because the overlay holds only the effects of writes that this leader has executed.
+   * No write executes until the entry at this index, such as a new leader's `noop`, is applied. The overlay
+   * lacks the effects of the entries up to here, so a write that ran earlier could read outdated data.
    */
   #barrier: LogIndex = INDEX_ZERO;
   /** The index of this term's last entry that deletes expired keys. */
@@ -152,8 +157,8 @@ export class WriteQueue {
   }
 
   /**
-   * Call about once a second, also on followers. It keeps the clock for log time running, so that a follower
-   * that becomes the leader continues from the right time even if the log is ahead of its wall clock.
+   * Lets `#clock` see the current log time. Call it about once a second, also on followers. If log time is
+   * ahead of this node's wall clock, `#clock` must already be tracking it when this node becomes the leader.
    */
   followLogTime(): void {
     this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
@@ -359,12 +364,18 @@ export class WriteQueue {
     }
   }
 
-  /** The requests of an entry that is being applied, if this node proposed it. */
+  /**
+   * Returns the requests that wait for the entry being applied, or `undefined` if this node did not propose
+   * that entry.
+   */
   proposalOf(index: LogIndex, term: Term): Proposal | undefined {
     return this.#proposals.applied(index, term);
   }
 
-  /** The commands of the next entry to apply, if this node proposed it. */
+  /**
+   * Returns the log commands of the next entry to apply, if this node proposed that entry. The caller then
+   * need not decode the entry.
+   */
   commandsOf(index: LogIndex, term: Term): readonly LogCommand[] | undefined {
     const next = this.#proposals.first;
     return next?.index === index && next.term === term ? next.commands : undefined;
@@ -409,9 +420,8 @@ export class WriteQueue {
   }
 
   /**
-   * Discards the pending writes when this node gains or loses the leadership. A new leader's log may hold
-   * unapplied entries of earlier leaders, and ends with the `noop` of its own term. The `noop` becomes the
-   * barrier, so that new writes see the effects of all earlier entries.
+   * Discards the overlay when this node gains or loses the leadership. A new leader also sets `#barrier` to
+   * the end of its log, so that no write executes before the entries of earlier leaders are applied.
    */
   #followTerm(): void {
     const term = this.#core.role === "leader" ? this.#core.term : undefined;
@@ -426,8 +436,8 @@ export class WriteQueue {
   }
 
   /**
-   * Chooses who builds the next entry. `legacy` writes the log format of earlier versions. It can take over
-   * only when all entries that `executor` has built are applied.
+   * Returns the builder of the next entry: normally `executor`, or `legacy` for the log format of earlier
+   * versions. The switch to `legacy` must wait until all entries that `executor` has built are applied.
    */
   #nextExecutor(): EntryBuilder {
     const { executor, legacy } = this.#deps;
@@ -469,7 +479,8 @@ export class WriteQueue {
     if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
     else if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
-      // Store a copy: the original stays in the queue, with its response, until this entry is built.
+      // Store a copy without the response. The original keeps the response `LOCKED`, and stays in the queue
+      // until this entry is built.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
   }
@@ -486,8 +497,8 @@ export class WriteQueue {
   }
 
   /**
-   * Inserts the writes that wait for locks into the queue at `position`. So they run before any later request
-   * of the coordinator can lock their keys again.
+   * Puts the writes that wait for locks back into the queue at `position`, ahead of the later requests.
+   * Otherwise one of those requests could lock the same keys again, and the writes might never run.
    */
   #resumeLocked(position: number): void {
     const writes = this.#locked?.resume() ?? [];

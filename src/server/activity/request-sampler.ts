@@ -35,13 +35,14 @@ export interface SampledKey {
 
 const WINDOW_MS = 60_000;
 /**
- * Sampling has a budget of credits: one per sampled key, or per request without keys. At 0 credits, the node
- * halves its sampling rate, and at `CREDIT_MAX` doubles it. The credit then restarts at half the maximum.
+ * A budget of credits controls the sampling rate. A sample costs one credit per key, and at least one. When
+ * the credits run out, the rate is halved. When they reach `CREDIT_MAX`, the rate is doubled. In both cases,
+ * the credits restart at half of `CREDIT_MAX`.
  */
 const CREDIT_MAX = 128;
 /**
- * The credit earned per second is the minimum plus the sampling interval, up to the maximum. So a quiet node,
- * whose interval is small, samples less, and sampling stays a small share of its CPU time.
+ * Each second, the sampler earns `CREDIT_PER_SECOND_MIN + interval` credits, up to the maximum. A quiet node
+ * has a small `interval`, so it earns few credits, and sampling stays a small share of its CPU time.
  */
 const CREDIT_PER_SECOND_MIN = 4;
 const CREDIT_PER_SECOND_MAX = 64;
@@ -73,7 +74,7 @@ export class RequestSampler {
     return true;
   }
 
-  /** `keys` are borrowed. */
+  /** Adds a request to the sample. The keys are copied, so the caller may reuse their memory. */
   record(
     protocol: ClientProtocolName,
     command: string,

@@ -113,8 +113,8 @@ export class RedisServer implements RedisConnectionServer {
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
   /**
-   * The last result of `trafficPerSecond` (`rates`), with the time and the byte counters that it was based
-   * on.
+   * The cached result of `trafficPerSecond`: `rates` was computed at `atMs`, when the byte counters were
+   * `traffic`.
    */
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
@@ -136,8 +136,9 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
-      // Compiling counts toward the CPU limit of the EXEC that contains the script, so raise that limit a
-      // little. If compiling failed because the limit was reached, `work.check` throws and aborts the EXEC.
+      // If the script is part of a MULTI block, compiling it counts toward the block's CPU time limit, so
+      // raise that limit a little. A compile error may just mean that the limit was reached. In that case,
+      // `work.check` throws and aborts the block.
       work.allow(QUEUED_SCRIPT_CPU_MS);
       const error = compiler.check(script);
       if (error !== undefined) work.check();

@@ -11,14 +11,15 @@ export const NODE_INTS = 8;
 /** The offset of the key in the arena. The operation's header precedes the key, and the value follows it. */
 export const KEY_OFFSET = 0;
 export const KEY_LENGTH = 1;
-/** The length of the value with its attributes, or -1 for a tombstone. */
+/** The length of the value, including metadata such as its expiry time. It is -1 for a tombstone. */
 export const VALUE_LENGTH = 2;
 export const SEQUENCE_LOW = 3;
 export const SEQUENCE_HIGH = 4;
 /** The node of the key's previous version. */
 export const OLDER = 5;
 /**
- * The offsets of the skip list's fields: the next node in sorted order, and the index of the higher links.
+ * Two fields for the skip list. `NEXT` is the next node in sorted order (level 0). `TOWER` says where the
+ * node's links of the higher levels are stored.
  */
 export const NEXT = 6;
 export const TOWER = 7;

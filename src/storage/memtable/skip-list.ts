@@ -13,16 +13,16 @@ import { sortedNodes } from "./node-sort.ts";
 
 const HEIGHT_MAX = 12;
 /**
- * The head of the list is node 0. Its links above level 0 are the first items of `#towers`. As a link, 0
- * means the end of a level.
+ * Node 0 is the head of the list. No link points to the head, so a link with the value 0 marks the end of a
+ * level. The head's links above level 0 occupy `#towers` up to `FIRST_TOWER`.
  */
 const HEAD = 0;
 const FIRST_TOWER = HEIGHT_MAX - 1;
 /** If the number of new nodes exceeds this fraction of the linked nodes, the whole list is rebuilt. */
 const REBUILD_FROM = 1 / 4;
 /**
- * A search starts at a nearby sampled node, and follows at most this many links from there. If that is not
- * enough, the search restarts from the head.
+ * A search first tries a shortcut: it starts at a nearby node from `#samples`, and follows at most this many
+ * links. If it has not reached the key by then, it does a normal search from the head.
  */
 const STEPS_FROM_SAMPLE = 24;
 
@@ -32,7 +32,10 @@ export class SkipList implements NodeOrder {
   #towers = new Int32Array(256);
   #towersUsed = FIRST_TOWER;
   #height = 1;
-  /** The number of linked nodes. Nodes are linked in insertion order. */
+  /**
+   * The number of nodes in the skip list. These are the memtable's oldest nodes; newer ones wait for
+   * `update`.
+   */
   #linked = 0;
   readonly #samples = new NodeSamples();
   #random = 0x2545f491;
@@ -54,7 +57,7 @@ export class SkipList implements NodeOrder {
     return this.#linked;
   }
 
-  /** Links those of the first `count` nodes that are not linked yet. */
+  /** Adds the memtable's new nodes to the skip list. `count` is the memtable's total number of nodes. */
   update(count: number): void {
     const waiting = count - this.#linked;
     if (waiting === 0) return;
@@ -127,7 +130,8 @@ export class SkipList implements NodeOrder {
       }
       at = HEAD;
     }
-    // A node that a higher level has already shown to be too far. Remembering it saves a key comparison.
+    // The last node found to be past the key. If a lower level reaches that node again, no comparison is
+    // needed.
     let known = 0;
     for (let level = this.#height - 1; level >= 0; level--) {
       for (;;) {

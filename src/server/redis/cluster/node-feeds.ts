@@ -128,7 +128,10 @@ export class OtherFeeds<Filter> {
     }
   }
 
-  /** Answers a poll of another node. The first poll creates the feed, and gets the result of `greet`. */
+  /**
+   * Answers a poll from another node. The first poll creates the feed, and `greet` supplies the data of that
+   * first response.
+   */
   answer(
     { name, content }: RedisClients,
     sink: ReplySink,

@@ -60,7 +60,7 @@ export class Admission {
     guardState(this.#client, { command: commandIn(container, args), args }, LOADING);
   }
 
-  /** Replies with an error to the next command. Inside a MULTI block, the error also makes EXEC fail. */
+  /** Rejects the command that is being admitted. Inside a MULTI block, the error also makes EXEC fail. */
   reject(error: string): void {
     const { transaction } = this.#client;
     if (transaction !== undefined) transaction.isAborted = true;
@@ -112,7 +112,8 @@ export class Admission {
 
   #redirectOf(command: Command, args: Arguments): string | undefined {
     const { database, readsStale, server } = this.#client;
-    // Hash slots do not locate the keys of a colocated database, so the node forwards its commands.
+    // Never redirect in a colocated database. All its keys are in one slot, regardless of their hash, so a
+    // MOVED error would mislead the client. The node forwards the command instead.
     const redirect = database?.colocated ? undefined : server.cluster.redirectOf(command, args, readsStale);
     if (redirect?.startsWith("MOVED")) server.moved++;
     return redirect;
@@ -136,7 +137,10 @@ export class Admission {
     else this.reject(error);
   }
 
-  /** For ordering, a script or MULTI block is treated as if it used every key of its group. */
+  /**
+   * Creates the `PendingCommand`, which tells the scheduler what the command may touch. A script or MULTI
+   * block counts as using every key of its group.
+   */
   #describe(command: Command, args: Arguments): PendingCommand {
     const { transaction, watched } = this.#client;
     const pending = new PendingCommand(command, args);

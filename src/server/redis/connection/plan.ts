@@ -31,14 +31,16 @@ import type { Command } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 
 /**
- * - `local`: the client's node runs the command's `run` function.
- * - `step`: the leader of one Raft group executes the command atomically, as a step of a `call` or `query`.
- * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it
- *   (`src/coordinator`).
- * - `doubleRead`: a read of strings in several groups, which needs no coordinator (`double-read.ts`).
- * - `native`: the command is a step if it shares a pipeline with others. Otherwise it is sent like `parts`.
- * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or
- *   leaderless keyspace serves.
+ * How a command is executed:
+ *
+ * - `local`: the client's node answers the command itself, as it does PING.
+ * - `step`: the leader of one Raft group executes the command atomically, as it does HSET.
+ * - `coordinated`: the keys may belong to several groups, so the coordinator executes the command.
+ * - `doubleRead`: MGET or a similar read across groups. The node reads the keys, and then checks that none
+ *   has changed, which needs no coordinator.
+ * - `parts`: the command is translated into separate requests of the binary protocol, as SCAN is.
+ * - `native`: a simple command such as GET or SET. It becomes a step if it joins a pipeline. Otherwise it is
+ *   translated into requests of the binary protocol.
  */
 export type Plan = "local" | "step" | "coordinated" | "doubleRead" | "native" | "parts";
 
@@ -64,17 +66,17 @@ type Connection = Pick<
 export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
-  // A command without `translate` can only be a step. If the keyspace or an older cluster cannot execute
-  // steps, the router or the leader refuses it.
+  // A command that has no translation into the binary protocol, such as HSET, always runs as a step. If the
+  // keyspace or the cluster does not support steps, the command is refused later.
   if (command.translate === undefined)
     return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
-  // TYPE and MEMORY USAGE have both `execute` and `translate`. Their translations know only strings, so they
-  // run as steps.
+  // TYPE and MEMORY USAGE have a translation, but it handles only strings. So they run as steps.
   if (command.execute !== undefined) return "step";
-  // SCAN and KEYS read page by page.
+  // A read without keys, such as SCAN or KEYS, sends a separate request for each page of its result.
   if (command.row.keys === undefined && !command.isWrite) return "parts";
-  // A write without keys, such as FLUSHDB, affects all groups. An empty list of keys expresses that.
+  // A write without keys, such as FLUSHDB, affects all groups. `groupOfKeys` takes an empty list to mean
+  // that.
   const used = command.row.keys === undefined ? [] : keys;
   if (used !== undefined && groups.groupOfKeys(used) === SEVERAL_GROUPS)
     return planAcrossGroups(pending, connection);
@@ -83,18 +85,19 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
   if (command.row.touchesKeys) return "step";
-  // CLIENT TRACKING with NOLOOP must recognize the client's own writes, and only a step's result identifies
-  // the write. A large write is not made a step, because it might exceed the size limit of a call.
+  // With CLIENT TRACKING, run writes as steps. The option NOLOOP must recognize the client's own writes,
+  // which is possible only from a step's result. Large writes are excluded, because they might not fit into a
+  // call.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
-  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and it does not wait
-  // for the scripts of other groups.
+  // What remains are commands such as GET and SET. As a request of the binary protocol, a single SET takes an
+  // eighth less CPU time than as a step, and does not wait behind the scripts of other groups.
   return "native";
 }
 
 /**
- * Whether a call may have several steps: the database is replicated by Raft, and the cluster is at feature
- * level 3.
+ * Whether the connection may send several commands to a leader in one call. That requires a database that is
+ * replicated by Raft, and a cluster at feature level 3 or higher.
  */
 export function sendsPipelines({ database, server }: Pick<Connection, "database" | "server">): boolean {
   return database?.mode !== "quorum" && server.features.isActive("effects");
@@ -120,8 +123,9 @@ function spansGroups(
 }
 
 /**
- * Plans a command such as MGET or MSET whose keys span groups. It stays atomic where possible. A Redis
- * Cluster client or a stale read expects no atomicity, and gets the plan `parts` (separate requests).
+ * Plans a command such as MGET or MSET whose keys span groups. The command stays atomic where possible. It is
+ * sent as separate requests (`parts`) if the client expects no atomicity, as with Redis Cluster redirects or
+ * stale reads.
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";

@@ -102,7 +102,8 @@ export class FunctionCache {
         this.#failure = response.kind === "error" ? errorText(response) : undefined;
         if (response.kind === "value")
           this.#learn(functionCatalogSchema(decodeObject(response.value!), "functions"));
-        // Cache a failure too, or each pipelined command would wait for its own failing read.
+        // After a failure, keep the error for the length of a lease. Otherwise each command of a pipeline
+        // would start another read of the libraries, and wait for that read to fail.
         if (this.#failure !== undefined) this.#leaseUntilMs = clock.nowMs() + FUNCTION_LEASE_MS;
         else if (attempt.revocations !== this.#revocations) this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
         else this.#leaseUntilMs = attempt.startMs + FUNCTION_LEASE_MS;
