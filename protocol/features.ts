@@ -83,8 +83,8 @@ export const LEVELS = [
     since: "0.4.0",
     features: [
       /**
-       * A leader limits the response size of queries in the pipeline encoding. Below this level, nodes send a
-       * query without a cursor in the older single-step encoding, whose responses are always limited.
+       * A leader limits the size of its response to a pipeline of reads. Older leaders do not, so below this
+       * level a node sends a single read in the older, non-pipeline encoding, which has a limit.
        */
       "boundedQueries",
       /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
@@ -99,8 +99,8 @@ export const LEVELS = [
       /** Fields of hashes may have deadlines. */
       "fieldExpiry",
       /**
-       * Nodes report their request history and their busiest keys. A node asks any peer that supports this
-       * level, without waiting for the whole cluster.
+       * Nodes report their request history and their busiest keys. A node asks for these reports as soon as
+       * the peer supports this level, even if other nodes do not yet.
        */
       "activity",
     ],
@@ -116,7 +116,10 @@ export const LEVELS = [
        * reply. The sender can then retry the step in the step's own group, which has higher limits.
        */
       "stepRefusals",
-      /** While a disk is full, the coordinator reads keys without locks. */
+      /**
+       * The coordinator can read keys without locking them. It does so while a full disk prevents logging the
+       * locks.
+       */
       "unlockedReads",
       /** Leaders count their keys on request, and keep the counts current. */
       "keyCounters",

@@ -137,8 +137,10 @@ export function decodePeerPong({ body }: Frame): number | undefined {
 }
 
 /**
- * Begins a bundle, the frame that carries Raft messages. Pass the result to `endBundle`. `header` takes the
- * place of the request id. It holds frame numbers from which the receiver estimates the messages' age, or 0.
+ * Begins a bundle, the frame that carries Raft messages. Pass the result to `endBundle`.
+ *
+ * A bundle has no request id, so that field carries `header`: this node's frame number and the last one that
+ * it received from the peer, or 0. The peer uses these numbers to estimate how old the messages are.
  */
 export function beginBundle(writer: ByteWriter, flags = 0, header = 0): number {
   const mark = beginFrame(writer, PEER_TYPES.raft, flags, header);

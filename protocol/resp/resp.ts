@@ -50,7 +50,10 @@ const ZERO = 0x30;
 const NOTHING = new Uint8Array(0);
 /** `#readLength` returns this if the line is incomplete. */
 const INCOMPLETE = Number.NEGATIVE_INFINITY;
-/** A buffer above this size is replaced by a small one if it holds only a short, incomplete command. */
+/**
+ * An incomplete command keeps its whole buffer in memory. If the buffer is larger than this and the command
+ * is short, the command is copied to a small buffer, so that the large one can be freed.
+ */
 const PINNED_BYTES_MAX = 16 * 1024;
 
 /**
@@ -382,8 +385,8 @@ export class RespWriter {
   }
 
   /**
-   * Appends a complete reply that is already encoded in this writer's protocol version. An error reply is
-   * counted.
+   * Appends a complete reply that is already encoded in this writer's protocol version. If it is an error
+   * reply, `errors` and `lastError` are updated.
    */
   raw(reply: Uint8Array): void {
     if (reply[0] === MINUS) {

@@ -13,8 +13,8 @@ export interface Flushable {
 }
 
 /**
- * The connections to flush at the end of this turn of the event loop. All replies of a turn leave a
- * connection in one system call, and one callback of the clock serves all connections.
+ * The connections whose output is sent at the end of this turn of the event loop. Each connection thus sends
+ * all its replies of the turn in one system call.
  */
 export class FlushQueue {
   /** Decides which of the connections that receive large requests may continue to read. */

@@ -10,11 +10,13 @@ import type { Patience } from "./patience.ts";
 import { type HardState, type LogFloor, NO_FLOOR, type RaftConfig, type Role } from "./types.ts";
 
 /**
- * When the connection to the leader breaks, the voters campaign this many ticks apart, which is long enough
- * for one election.
+ * When the connection to the leader breaks, the voters campaign one after another, this many ticks apart.
+ * That gives each election time to finish before the next voter starts.
  */
 const SUCCESSION_TICKS = 2;
-/** If the leader falls silent, this many followers campaign per election timeout, one after another. */
+/**
+ * If the leader falls silent, its followers time out one after another, `electionTicks / RANKS` ticks apart.
+ */
 const RANKS = 5;
 
 /**
@@ -53,7 +55,8 @@ export class Election {
   #votedFor: NodeId | undefined;
   #leader: NodeId | undefined;
   /**
-   * The last leader, if the connection to it broke. It is left out of the order in which the voters campaign.
+   * The last leader, if the connection to it broke. It is probably dead, so it gets no place in the order in
+   * which the voters campaign.
    */
   #lostLeader: NodeId | undefined;
   #lastLeader: NodeId | undefined;
@@ -74,8 +77,8 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
-    // After a restart, assume that a leader was heard just now, because that leader may still hold a lease.
-    // Only a node in term 0 is sure that it has never heard one.
+    // Before a restart, this node may have promised a leader not to vote during its lease. So start as if a
+    // leader was heard just now. The exception is term 0, in which the node has never had a leader.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
     this.#log = log;
     this.#outbox = outbox;
@@ -174,9 +177,11 @@ export class Election {
   }
 
   /**
-   * Gives each follower of a new leader a different, fixed election timeout. If the leader falls silent, they
-   * campaign one after another, and do not split the vote. Even the first waits slightly more than
-   * `electionTicks`, because the others ignore candidates for that long after they last heard the leader.
+   * Gives each follower of a new leader a different, fixed election timeout. If the leader falls silent, the
+   * followers campaign one after another, and do not split the vote.
+   *
+   * The shortest timeout is slightly above `electionTicks`, because voters ignore all candidates for
+   * `electionTicks` after they last heard the leader.
    */
   #waitByRank(leader: NodeId): void {
     const rank = this.#rankWithout(leader);
@@ -186,8 +191,8 @@ export class Election {
   }
 
   /**
-   * Returns this node's place in the order of campaigning: 0 for the first voter, 1 for the second, and so
-   * on. The order skips `leader`, and rotates with the term. Returns `undefined` if this node is not in it.
+   * Returns this node's place in the order in which the voters campaign, starting at 0. The order leaves out
+   * `leader`, and rotates with each term. Returns `undefined` if this node is `leader` or is no voter.
    */
   #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
@@ -228,8 +233,9 @@ export class Election {
     this.#leader = undefined;
     this.#term = nextTerm(this.#term);
     this.#votedFor = this.#id;
-    // The candidate counts its own vote before that vote is durable. This is safe, because the vote requests
-    // leave only after the sync. A sole voter wins at once, but commits and reads nothing before the sync.
+    // The candidate counts its own vote before that vote is on disk. This is safe, because the vote requests
+    // are sent only after the log is synced. A sole voter wins at once, but it too commits nothing and serves
+    // no reads before that sync.
     this.#ballot = new Ballot(this.#log.membership.configuration, this.#id);
     if (this.#ballot.result === "won") this.#becomeLeader();
     else this.#requestVotes(false, transfer);
@@ -275,8 +281,8 @@ export class Election {
     if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;
     if (request.term > this.#term && !request.preVote) this.becomeFollower(request.term);
-    // A node votes for one candidate per term. If the request's term is still higher here, it is a pre-vote
-    // for a future term, in which this node has not voted yet.
+    // Whether this node is free to vote for the candidate: it has one vote per term. A request with a higher
+    // term can only be a pre-vote at this point, and this node has not voted in that future term.
     const free =
       request.term > this.#term ||
       this.#votedFor === request.from ||
@@ -291,8 +297,8 @@ export class Election {
   }
 
   /**
-   * Whether the group has no voters besides this node, `candidate` and the unreachable leader. If the
-   * candidate's log is too old for this node's vote, only this node can win, so it may campaign at once.
+   * Whether the only voters are this node, `candidate` and the unreachable leader. In that case, if this node
+   * refuses `candidate` for its outdated log, no other node can win. So this node campaigns at once.
    */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
@@ -301,10 +307,10 @@ export class Election {
   }
 
   /**
-   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1), even
-   * with a replica of the group that it has since deleted.
+   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1). That
+   * includes entries that an earlier, deleted replica on this node acknowledged (`#floor`).
    *
-   * A replica that knows no voters yet refuses every candidate. Its vote cannot be needed, because a node
+   * A new replica that knows no voters yet refuses every candidate. Its vote cannot be needed, because a node
    * becomes a voter only after it has received a configuration.
    */
   #isAcceptable({ lastIndex, lastTerm }: VoteRequest): boolean {
@@ -317,7 +323,8 @@ export class Election {
   }
 
   /**
-   * Whether the log is at least as new as that of any replica of this group that this node deleted earlier.
+   * If this node once deleted a replica of the group, returns whether the current log has caught up with the
+   * deleted one. Otherwise returns `true`.
    */
   get hasFormerLog(): boolean {
     return this.#reachesFloor(this.#log.lastIndex, this.#log.lastTerm);
@@ -329,8 +336,8 @@ export class Election {
   }
 
   /**
-   * Answers a vote request. The reply waits until the vote is durable, or a crash could make this node vote
-   * twice in one term.
+   * Answers a vote request. The reply is sent only once the vote is on disk. Otherwise this node could forget
+   * the vote in a crash, and vote again in the same term.
    */
   answer(request: VoteRequest, granted: boolean): void {
     this.#outbox.afterSync({

@@ -59,8 +59,9 @@ export class RaftLog {
     this.#last = stored.lastIndex;
     this.#lastTerm = stored.term(stored.lastIndex) ?? TERM_ZERO;
     this.#persisted = stored.lastIndex;
-    // The stored commit index can exceed the log if a crash lost the log's unsynced end, so cap it. This node
-    // never acknowledged the lost entries, and the leader will send them again.
+    // After a crash that lost the unsynced end of the log, `commit` may be beyond `lastIndex`, so it is
+    // capped. Nothing is lost: this node never acknowledged those entries, and the leader will send them
+    // again.
     this.#delivered = logIndex(Math.max(stored.firstIndex - 1, applied));
     this.#commit = logIndex(Math.max(this.#delivered, Math.min(commit, stored.lastIndex)));
     this.#history.committed(this.#commit);
@@ -152,8 +153,10 @@ export class RaftLog {
 
   /**
    * Adds the entries of the leader's append to this follower's log (Raft §5.3). Returns the last index up to
-   * which the logs now match, or `undefined` if they differ at `prevIndex`. Only conflicting entries and
-   * their successors are removed, so a delayed append cannot shorten the log.
+   * which the logs now match, or `undefined` if they differ at `prevIndex`.
+   *
+   * Entries are removed only from the first conflict on. So an old append that arrives late cannot shorten
+   * the log.
    */
   accept(request: AppendRequest): LogIndex | undefined {
     const { prevIndex, prevTerm, entries } = request;
@@ -234,8 +237,8 @@ export class RaftLog {
   /** Records that the log is durable up to the entry with this `index` and `entryTerm`. */
   persistedTo(index: LogIndex, entryTerm: Term): void {
     if (index <= this.#persisted) return;
-    // Ignore the report if a new leader has replaced the entry while the disk was writing it. The entry now
-    // at `index` then has another term, or is still in memory (in the tail).
+    // A new leader may have replaced the entry while the disk was writing it. In that case, the entry at
+    // `index` has another term or is still unwritten in the tail, so it is not durable.
     if (index >= this.#tailFirst() || this.term(index) !== entryTerm) return;
     this.#persisted = index;
   }

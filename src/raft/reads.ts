@@ -4,8 +4,8 @@ import { NOTHING } from "./outbox.ts";
 import type { ReadGrant } from "./types.ts";
 
 /**
- * A read round that waits for confirmation by a majority. `openedAt` is when it was opened. `hasReads` is
- * false if the round only renews a lease.
+ * A round is a set of reads that wait together until a majority confirms that this node still leads.
+ * `hasReads` is false if the round has no reads and only renews the leader's lease.
  */
 interface WaitingRound extends ReadGrant {
   readonly openedAt: number;
@@ -64,7 +64,8 @@ export class ReadRounds {
   }
 
   /**
-   * Closes the open round, and returns whether there was one. Its reads must wait until `index` is applied.
+   * Closes the open round, so that later reads join a new one. Returns `false` if no round was open. The
+   * round's reads may be answered only once the entry at `index` is applied.
    */
   close(index: LogIndex): boolean {
     if (!this.#open) return false;
@@ -74,16 +75,17 @@ export class ReadRounds {
   }
 
   /**
-   * The number of the newest closed round that is not granted yet, or 0 if there is none. Heartbeats carry
-   * it.
+   * The number of the newest round that waits for a majority, or 0 if there is none. The leader sends this
+   * number in its heartbeats.
    */
   get newestWaiting(): number {
     return this.#waiting.length === 0 ? 0 : this.#waiting[this.#waiting.length - 1]!.round;
   }
 
   /**
-   * Grants the rounds up to number `confirmed`. Returns the time at which the newest of them was opened, if
-   * any. `termStart` is the index of the first entry of the leader's term, which must be committed.
+   * Lets the reads of all rounds up to number `confirmed` proceed. Returns the time at which the newest of
+   * these rounds was opened, or `undefined` if there is none. `termStart` is the index of the first entry of
+   * the leader's term. That entry must already be committed.
    */
   grant(confirmed: number, termStart: LogIndex): number | undefined {
     let count = 0;
@@ -98,7 +100,10 @@ export class ReadRounds {
     return openedAt;
   }
 
-  /** Forgets when the open and waiting rounds were opened, so that they start no lease. */
+  /**
+   * Keeps the current rounds from starting a lease. A lease counts from the time at which its round was
+   * opened, so that time is set to the infinite past.
+   */
   forgetTimes(): void {
     this.#openedAt = Number.NEGATIVE_INFINITY;
     this.#waiting = this.#waiting.map((round) => ({ ...round, openedAt: Number.NEGATIVE_INFINITY }));
@@ -126,8 +131,8 @@ export class ReadRounds {
   }
 
   /**
-   * Returns the newest round that was abandoned when leadership was lost. Rounds up to it that are not
-   * granted yet never will be.
+   * Returns the number of the newest round that was waiting when this node lost its leadership. The reads of
+   * that round, and of earlier rounds that are still waiting, will never be granted.
    */
   takeLostUpTo(): number {
     this.#hasNewLoss = false;

@@ -43,7 +43,8 @@ export interface CommandRow {
   /** The command waits for all earlier writes of its connection, whatever their keys. */
   readonly followsWrites?: true;
   /**
-   * The command has the flag `write`, but also reads keys, as COPY does. So it waits for earlier writes too.
+   * Set for a write that also reads keys, such as COPY. The command then waits for its connection's earlier
+   * writes of those keys, as a read does.
    */
   readonly alsoReads?: true;
   /**
@@ -73,9 +74,11 @@ export interface CommandRow {
    * across groups. If `execute` is set too, `translate` is used only in keyspaces that hold only strings.
    */
   readonly translate?: Translate;
-  /** An alternative to `translate` for options that the binary protocol lacks, such as IFEQ of SET. */
+  /** Runs instead of `translate` for options that the binary protocol lacks, such as IFEQ of SET. */
   readonly variant?: Variant;
-  /** For a command that blocks only with some arguments, such as XREAD with BLOCK: whether `args` do. */
+  /**
+   * Returns whether the command may block with these arguments. For example, XREAD blocks only with BLOCK.
+   */
   readonly mayBlock?: (args: Arguments) => boolean;
   /**
    * Locates the elements among the arguments, so that their pages can be fetched from the disk together.
@@ -94,8 +97,8 @@ export interface CommandRow {
    */
   readonly feature?: FeatureName;
   /**
-   * Like `feature`, for options that are newer than the command. The function may throw `CommandError` for
-   * invalid arguments, which need no feature because every version refuses them.
+   * Returns the feature that the options in `args` need, if they are newer than the command, such as DIFF of
+   * BITOP. The function may throw `CommandError` for invalid arguments; they then need no feature.
    */
   readonly featureFor?: (args: Arguments) => FeatureName | undefined;
   /**
@@ -106,8 +109,8 @@ export interface CommandRow {
 }
 
 /**
- * An alternative implementation of a command. If `matches` accepts the arguments, the command behaves as if
- * its row had this `execute` and `feature`, and no `translate`.
+ * A second implementation of a command, for certain options such as IFEQ of SET. If `matches` accepts the
+ * arguments, the variant's `execute` runs instead of the command's `translate`, and needs `feature`.
  */
 export interface Variant extends Required<Pick<CommandRow, "execute" | "feature">> {
   readonly matches: (args: Arguments) => boolean;
@@ -126,9 +129,9 @@ export type Execute = (
 ) => Resumable | void;
 
 /**
- * A command whose work depends on the size of its keys is a generator that yields after each element. A long
- * read pauses there while other clients are served, and continues on a snapshot. Every other command runs to
- * its end. A command must not throw `CommandError` after it has yielded.
+ * The result of a command that can pause, such as LPOS: a generator that yields after each element. A long
+ * read pauses at a `yield` while other clients are served, and continues on a snapshot. Other commands run to
+ * their end. A command must not throw `CommandError` after it has yielded.
  */
 export type Resumable = Generator<void, void>;
 
@@ -192,15 +195,12 @@ export type CommandCategory = (typeof CATEGORIES)[number];
  */
 export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 
-/**
- * A row of the command table, with the properties derived from it. `firstKey`, `lastKey` and `keyStep` omit
- * keys whose position depends on the arguments; `keysIn` finds all keys.
- */
+/** A command as the server uses it: its declaration (`row`), and the properties derived from that. */
 export interface Command {
   readonly row: CommandRow & { readonly group: string };
   /**
-   * The key positions, as Redis' COMMAND reports them. A `lastKey` of -1 means the last argument. All three
-   * fields are 0 for a command without keys.
+   * The key positions, as Redis' COMMAND reports them. A `lastKey` of -1 means the last argument, and all
+   * three are 0 without keys. They omit keys whose position varies, as in EVAL; `keysIn` finds all keys.
    */
   readonly firstKey: number;
   readonly lastKey: number;
@@ -214,8 +214,8 @@ export interface Command {
   /** Whether the command can have more than one key. If not, its only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
   /**
-   * Whether the command may be split into one command per shard, as MGET may outside of MULTI and scripts.
-   * Its keys need not stay in one group, so it does not prevent automatic splits of the group.
+   * Whether the command may run as one command per shard, as MGET may outside of MULTI and scripts. Such a
+   * command works across groups, so using it does not stop the group from splitting automatically.
    */
   readonly isDivisible: boolean;
   readonly isRead: boolean;
@@ -224,7 +224,7 @@ export interface Command {
   /** Whether the command runs a script, which may use keys that it does not declare. */
   readonly isScript: boolean;
   readonly isBlocking: boolean;
-  /** Whether the row has `execute` or `translate`, which a command needs to run in MULTI or a script. */
+  /** Whether the command has `execute` or `translate`. Only such commands can run in MULTI or a script. */
   readonly isTransactional: boolean;
   readonly isScriptable: boolean;
   /** Whether the command has the flag `denyoom`, so a full keyspace refuses it. */
@@ -276,7 +276,10 @@ export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[]
   return keys;
 }
 
-/** Whether the command does not need the old values of the keys of `spec`, as with DEL or a plain SET. */
+/**
+ * Whether the command only overwrites or deletes the keys of `spec`, as DEL and a plain SET do. The
+ * coordinator need not fetch the values of such keys.
+ */
 export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args: Arguments): boolean {
   const use = row.keyUse?.(args) ?? useOf(spec);
   if (use === "read" || use === "both") return false;
@@ -310,7 +313,7 @@ function categoriesOf({ flags, categories }: CommandRow): readonly CommandCatego
   return CATEGORIES.filter((category) => all.has(category));
 }
 
-/** The error for a subcommand that does not exist, or has a wrong number of arguments. */
+/** Returns the error reply for an unknown subcommand, or for one with the wrong number of arguments. */
 export function subcommandError(
   { name, subcommands }: Pick<Command, "name" | "subcommands">,
   args: Arguments,

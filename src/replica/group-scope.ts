@@ -46,13 +46,13 @@ const SEVERAL_SHARDS = errorResponse(
   "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
 );
 /**
- * An obstacle reaches a script as an ordinary error, which the script can catch. After this many, the script
- * is aborted. It is not aborted earlier because that costs a new Lua interpreter.
+ * An obstacle, such as a locked key, reaches a script as an error that the script can catch and ignore. The
+ * script is aborted only after this many obstacles, because an abort requires a new Lua interpreter.
  */
 const OBSTACLES_MAX = 100;
 /**
- * After this many cache misses in one step, lookups wait for the disk instead of throwing. Otherwise a script
- * that catches the error and retries the command would never end.
+ * A lookup of data that is not in memory throws, so that the step can run again later. A script could catch
+ * that error and retry forever. So after this many misses in one step, lookups wait for the disk instead.
  */
 const MISSES_MAX = 1024;
 const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
@@ -60,7 +60,10 @@ const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 /** Decides which shards and keys the transactions of a group may use. */
 export class GroupScope implements ShardScope {
   home: ShardId;
-  /** Whether the transaction has done something that would need the coordinator after a split. */
+  /**
+   * Whether the group should be pinned, which stops automatic splits. It is set when a step uses several
+   * shards of the cluster's only group, because after a split that step could need the coordinator.
+   */
   needsPin = false;
   mayMiss = false;
   misses = 0;
@@ -76,7 +79,7 @@ export class GroupScope implements ShardScope {
   /** Set if all keys of the transaction are known to be in this shard, so that no key needs hashing. */
   #onlyShard: ShardId | undefined;
   #stepShard: ShardId | undefined;
-  /** The last key of `shardOf`, cached because a command asks for the shard of one key several times. */
+  /** The key and the result of the last `shardOf` call. A command asks for the same key several times. */
   #lastKey: Uint8Array | undefined;
   #lastShard: ShardId;
 
@@ -103,7 +106,7 @@ export class GroupScope implements ShardScope {
     this.#onlyShard = isColocated || this.#clusterShards <= 1 ? home : undefined;
   }
 
-  /** Sets the locks that the rest of the transaction must respect. With `undefined`, it ignores all locks. */
+  /** Sets the locks that the rest of the transaction must respect. Pass `undefined` to ignore all locks. */
   respect(locks: LockTable | undefined): void {
     this.#locks = locks?.isEmpty ? undefined : locks;
   }
@@ -190,7 +193,8 @@ export class GroupScope implements ShardScope {
   }
 
   /**
-   * Returns `shard`. Throws `DataError` if the step cannot use the key that marks an import into the shard.
+   * Checks that the step may use the shard's import mark, a hidden key that records an import into the shard.
+   * Returns `shard`, or throws `DataError`.
    */
   useMark(shard: ShardId): ShardId {
     if (!this.#layout?.hasCoordinator())

@@ -88,23 +88,28 @@ import { revisionAt } from "./write/restore-executor.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
 export interface HostedReplicaDependencies extends ReplicaDependencies {
-  /** Asks the host to drive the replica at the end of the turn. */
+  /** Asks the host to call the replica's `advance` and `applyCommitted` at the end of the turn. */
   readonly wake: (replica: Replica) => void;
-  /** Missing for the system group. */
+  /**
+   * What the replica needs to split its group. It is `undefined` for the system group, which never splits.
+   */
   readonly splits?: SplitDependencies;
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** Limits the work of applying entries in one turn. A small edit of a large value counts the whole value. */
+/**
+ * The maximum bytes of values that applying entries may rewrite in one turn. Changing one byte of a 1 MB
+ * value counts as 1 MB.
+ */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 /**
- * A follower withholds its acknowledgements while more than this many bytes of committed entries cannot be
- * applied, because they wait for reads from the disk.
+ * A follower stops acknowledging new entries while more than this many bytes of committed entries wait to be
+ * applied. An entry has to wait if it edits a value that is still being read from the disk.
  */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /**
- * How many election timeouts a deposed leader waits to learn whether its writes were committed: normally, and
- * while its own log is being flushed.
+ * How many election timeouts a deposed leader waits to learn whether its writes were committed. It waits for
+ * `SLOW_DISK_TIMEOUTS` instead while its own log is being flushed.
  */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
@@ -122,12 +127,11 @@ export class Replica {
   readonly space: GroupSpace | undefined;
   readonly splits: Splitter;
   readonly locks: ReplicaLocks;
-  /** Read-only views of the waiting writes and reads, for the host. */
   readonly writes: Pick<WriteQueue, "limitedCount">;
   readonly reads: Pick<ReadPath, "waiting" | "hasPostponed">;
   /**
-   * The maximum number of waiting reads, in proportion to the group's initial number of shards. It is
-   * generous, because a Redis pipeline can bring many reads at once, and Redis clients do not retry.
+   * The number of waiting reads at which new reads are refused. It is high, because a Redis pipeline can
+   * bring many reads at once, and Redis clients do not retry.
    */
   readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
@@ -159,9 +163,7 @@ export class Replica {
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
-  /**
-   * Caches the last state in which `#decidesAlone` was true, because many reads may come between two writes.
-   */
+  /** The last state in which `#decidesAlone` was true. Further reads in the same state skip its checks. */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
     term: TERM_ZERO,
@@ -225,7 +227,8 @@ export class Replica {
       log,
       meta,
     );
-    // Register an empty write, which holds acknowledgements back until a flush has made the new log durable.
+    // `recoverLog` has started a new log, which is not on disk yet. Registering an empty write holds back all
+    // acknowledgements until the next flush.
     if (isLogNew) replica.#logWrites.add(NO_ENTRIES);
     return replica;
   }
@@ -260,7 +263,7 @@ export class Replica {
     return this.#state.index;
   }
 
-  /** The latest time of an applied entry, in milliseconds since the epoch. */
+  /** The latest time of an applied entry, in milliseconds since the Unix epoch. */
   get logTimeMs(): number {
     return this.#state.logTimeMs;
   }
@@ -295,8 +298,9 @@ export class Replica {
   }
 
   /**
-   * Proposes one command, or none, in an entry of its own. Returns the entry's index. Returns `undefined` if
-   * this node is not the leader or is transferring leadership; the command will then not be applied.
+   * Proposes an entry that holds only `command`, or an empty entry for `undefined`. Returns the entry's
+   * index. Proposes nothing and returns `undefined` if this node is not the leader or is transferring
+   * leadership.
    */
   proposeRaw(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     const index = this.#writes.proposeAlone(command);
@@ -316,11 +320,12 @@ export class Replica {
   }
 
   /**
-   * Answers a linearizable read of one key at once, if this replica is the group's only member and has
-   * applied all committed entries. No other node can be the leader then. Otherwise returns `undefined`: use
-   * `read`.
+   * A fast path for a linearizable read of one key. If this replica is the group's only member, no other node
+   * can be the leader. So once it has applied all committed entries, it answers at once. In all other cases
+   * the result is `undefined`, and the caller must use `read`.
    *
-   * The engine must have all applied writes. The response is borrowed until the next call into the engine.
+   * The caller must first commit buffered writes to the engine. The response is valid only until the next
+   * call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
@@ -335,8 +340,8 @@ export class Replica {
     const { membership, term } = core;
     const known = this.#decidedAlone;
     if (known.index === index && known.term === term && known.membership === membership) return true;
-    // Until it has committed an entry of its own term, a new leader does not know what is committed (Raft
-    // §8).
+    // The last applied entry must be of the current term. Until then, a new leader does not know which
+    // entries are committed (Raft §8).
     if (!this.isOnlyMember || membership.index > index || this.#log.term(index) !== term) return false;
     this.#decidedAlone = { index, term, membership };
     return true;
@@ -400,16 +405,17 @@ export class Replica {
   }
 
   /**
-   * Drops an append because this node's disk is full or behind; the leader will send it again. Only the
-   * append's commit index is noted, from which stale reads compute the age of their data.
+   * Drops an append because this node's disk is full or too slow. The leader will send it again. The append's
+   * commit index is still noted, so that stale reads can tell how old their data is.
    */
   refuse(append: AppendRequest, sentMs: number): void {
     this.#noteCommit(append, sentMs);
   }
 
   /**
-   * Notes the leader's commit index and when it was current, so that stale reads know their age. The index is
-   * ignored unless its entry is of the leader's own term, because a new leader's commit index may lag.
+   * Notes the leader's commit index and the time at which it was current. Stale reads compute the age of
+   * their data from these. A new leader's commit index may be too low, so it is ignored until it points to an
+   * entry of that leader's own term.
    */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
@@ -433,7 +439,10 @@ export class Replica {
     if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
   }
 
-  /** Sends the held acknowledgements and resumes the writes, after `WritePacer` has paused them. */
+  /**
+   * Sends the withheld acknowledgements and resumes the queued writes. `WritePacer` pauses both while the
+   * engine is behind, and has this method called when the pause ends.
+   */
   resumeWrites(): void {
     this.#acks.release(this.term);
     if (this.hasQueuedWrites) this.#deps.wake(this);
@@ -471,9 +480,9 @@ export class Replica {
   }
 
   /**
-   * Sends heartbeats, or a follower's reply to them, while a long command blocks the event loop. With
-   * `wakes`, a quiescent replica wakes up to do so: its leader may have resumed heartbeats, and needs replies
-   * to stay leader.
+   * Sends heartbeats, or a follower's replies to them, while a long command blocks the event loop. If `wakes`
+   * is true, a quiescent replica wakes up and sends them too. Its leader may have resumed heartbeats
+   * meanwhile, and would step down without replies.
    */
   keepAlive(wakes: boolean): void {
     if (wakes && this.isQuiescent) {
@@ -493,9 +502,10 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core, and fails the unanswered writes of a former leader. If it stepped down for lack of a
-   * majority, they fail at once. Otherwise it waits a little, because the next leader's entries usually
-   * arrive within milliseconds and show which writes were committed.
+   * Ticks the Raft core. On a former leader, it also fails the writes that are still unanswered.
+   *
+   * A leader that stepped down for lack of a majority fails them at once. Any other waits briefly, because
+   * the next leader's entries usually arrive within milliseconds and show which writes were committed.
    */
   #tickCore(): void {
     const led = this.isLeader;
@@ -507,8 +517,9 @@ export class Replica {
   }
 
   /**
-   * How long a deposed leader waits for the outcome of its writes. It waits longer during a flush, because
-   * its own disk may delay the next leader's entries.
+   * How long a deposed leader waits to learn whether its writes were committed. It learns that by applying
+   * the next leader's entries, which must first reach its own disk. So it waits longer while a flush is
+   * running.
    */
   get #ticksToLearn(): number {
     const timeouts = this.#logWrites.isFlushing ? SLOW_DISK_TIMEOUTS : LEARNING_TIMEOUTS;
@@ -554,14 +565,14 @@ export class Replica {
   }
 
   /**
-   * Makes this replica the group's only member after a majority was lost (`RaftCore.continueAlone`). Returns
-   * `false` while a snapshot is being installed.
+   * Recovers a group that has lost its majority, by making this replica its only member. Does nothing and
+   * returns `false` while a snapshot is being installed.
    */
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
-    // The lost replicas may have issued later revisions than this one knows. Skip past them, so that no
-    // revision is used twice.
+    // The lost replicas may have issued revisions that this replica never saw. `revisionAt` is above all of
+    // them, so continuing from there uses no revision twice.
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
@@ -595,8 +606,8 @@ export class Replica {
    */
   advance(mayPropose: boolean): void {
     if (this.#installer.isInProgress) {
-      // `end` replaces the log. It must wait for a running flush, or entries of the old log could be stored
-      // after the start of the new one.
+      // `#installer.end` replaces the old log with one that starts after the snapshot. Wait until no flush is
+      // running, or entries of the old log could be stored after the start of the new one.
       const installed = this.#logWrites.isFlushing ? undefined : this.#installer.end();
       if (installed === undefined) return;
       this.#logWrites.add(NO_ENTRIES);
@@ -605,7 +616,7 @@ export class Replica {
     this.splits.proposer?.advance();
     this.#isCounting &&= this.#deps.sizeLimits!.count();
     if (this.#isCounting) this.#deps.wake(this);
-    // A former leader does not wait for `mayPropose`, because `proposeWrites` only refuses its queued writes.
+    // A former leader calls `proposeWrites` without delay, because there it only fails the queued writes.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
     // Take only one Output per turn, so that its committed entries are applied before the next Output brings
@@ -648,7 +659,10 @@ export class Replica {
       this.#deps.wake(this);
   }
 
-  /** Answers the reads that are ready, and postpones long ones. The engine must have all applied writes. */
+  /**
+   * Answers the reads that are ready, and postpones long ones. The caller must first commit buffered writes
+   * to the engine.
+   */
   serveReads(nowMs: number, turn: ReadTurn): void {
     if (!this.splits.mustRepeat) this.#reads.serve(nowMs, turn, this.#moveLogTime);
   }
@@ -688,8 +702,9 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
-    // After a split, keep the entries that members lack until the cluster metadata shows the split. A member
-    // that got a snapshot instead would skip the split, and so create no replica of the child group.
+    // `mayForget` is ignored after a split, until the cluster metadata shows that split. A lagging member
+    // must apply the split's entry to create its replica of the new group, and a snapshot would skip that
+    // entry.
     const needed =
       mayForget && this.splits.isRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
@@ -721,9 +736,9 @@ export class Replica {
   }
 
   /**
-   * On a leader: takes the next step from the current members to the desired ones, unless a change is in
-   * progress. Returns `true` while steps remain, and must then be called again soon. `declining` holds the
-   * nodes that decline to lead.
+   * On a leader, makes the next membership change toward `desired`, unless a change is in progress. Returns
+   * `true` if more changes remain; call it again soon then. `declining` lists the nodes that do not want to
+   * lead.
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.splits.allowsMemberChanges) return false;
@@ -749,8 +764,8 @@ export class Replica {
   }
 
   /**
-   * Whether this replica's log has caught up with that of any earlier replica of the group on this node.
-   * Until then, `members` may be older than a configuration that this node has already seen.
+   * Is `false` if this node once deleted a replica of the group, and the new replica's log has not caught up
+   * with the deleted one. During that time, `members` may be out of date.
    */
   get hasFormerLog(): boolean {
     return this.#core.hasFormerLog;
@@ -769,12 +784,18 @@ export class Replica {
     return isMember(this.members, node) || isMember(this.#state.membership.configuration, node);
   }
 
-  /** The applied members, on a leader with no membership change in progress. Otherwise `undefined`. */
+  /**
+   * The group's members, once no change can undo them. Returns `undefined` if this replica is not the leader,
+   * or if a membership change is in progress.
+   */
   get committedMembers(): CommittedMembers | undefined {
     return this.#memberChanges.committed(this.#state.index);
   }
 
-  /** Whether this replica can be removed now, given committed members that do not include this node. */
+  /**
+   * Whether this replica can be deleted now. `members` are the group's committed members, as reported by its
+   * leader, and must not include this node.
+   */
   canBeRemoved(members: CommittedMembers): boolean {
     if (this.splits.pending?.isReplaying) return false;
     return (
@@ -792,7 +813,7 @@ export class Replica {
 
   /** The status of this replica's log with its last `limit` entries, for `cli log`. */
   describeLog(limit: number): Omit<GroupLogStatus, "node"> {
-    // During the installation of a snapshot the log store still has the old log.
+    // While a snapshot is being installed, `#log` still has the obsolete entries, so do not show them.
     const log = this.#installer.isInProgress ? undefined : this.#log;
     return logStatus(this.status(), this.#core, log, limit);
   }
@@ -805,16 +826,17 @@ export class Replica {
   }
 
   /**
-   * The other voters that are active and have all committed entries. Each of them can take over as leader
-   * without catching up first.
+   * The other voters that have recently answered this leader and have all committed entries. Each of them can
+   * take over as leader without catching up first.
    */
   caughtUpMembers(): readonly NodeId[] {
     return caughtUp(this.#core.status());
   }
 
   /**
-   * Proposes an entry that advances the log time, for reads that met a key that has expired by the clock but
-   * not yet by the log. The entry also pins the group, if a read has used several of its shards.
+   * Proposes an entry that advances the log time. A read needs one if its key has expired by the clock but
+   * not yet by the log time. If a read has used several shards, the entry also forbids automatic splits (a
+   * pin).
    */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
@@ -850,8 +872,8 @@ export class Replica {
     if (messagesAfterSync.length > 0 && !this.#logWrites.hold(messagesAfterSync)) {
       for (const message of messagesAfterSync) this.#acks.send(message);
     }
-    // Snapshots begin here, before this turn's entries are applied, because at this point the engine matches
-    // the applied index exactly.
+    // Start the snapshots for lagging followers before this turn's entries are applied. A snapshot must match
+    // the applied index, and while entries are being applied, the engine lags behind that index.
     for (const { to } of output.snapshots) this.#snapshots.begin(to, this.#core.term);
     this.#unapplied =
       this.#unapplied.length === 0 ? output.committed : this.#unapplied.concat(output.committed);
@@ -865,7 +887,8 @@ export class Replica {
 
   #apply(entry: Entry, nowMs: number, commands: readonly LogCommand[] | undefined): void {
     this.#state.apply(entry, this.#writes.proposalOf(entry.index, entry.term), nowMs, commands);
-    // A removed member gets no further entries, so it never learns what became of its later proposals.
+    // This node has been removed, and gets no further entries. It will never learn whether its later
+    // proposals were committed, so fail those writes now.
     if (entry.kind === "config" && !isMember(this.#state.membership.configuration, this.#deps.self)) {
       this.#writes.leadershipLost();
     }

@@ -8,8 +8,8 @@ const BUDGET_MS = 5;
 
 /**
  * Limits the time that a node spends on Redis commands in one turn, so that peers and other clients are
- * served too. The budget is checked between transactions, so the last one may exceed it. `work` limits the
- * duration of a single transaction.
+ * served too. The budget is checked only between transactions, so the last transaction may overrun it. A
+ * separate limit, `work`, applies to each transaction.
  */
 export class TurnBudget {
   readonly work: WorkMeter;

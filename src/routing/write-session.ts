@@ -21,7 +21,10 @@ export class WriteSession {
     return this.#id;
   }
 
-  /** Returns the stamp to send with a write. A retry may still use a `session` that has expired. */
+  /**
+   * Returns the stamp to send with a write. A retry may belong to an earlier session, which has expired.
+   * `#acknowledgedBelow` describes only the current session, so that retry sends its own `sequence` instead.
+   */
   stamp(session: number, sequence: number): SessionStamp {
     return {
       session,

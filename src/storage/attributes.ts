@@ -57,7 +57,10 @@ export function expiresByItself(kind: number): boolean {
   return (kind & ~COLLECTION_FLAG) === KIND_PUT_EXPIRING;
 }
 
-/** Returns the time from which the engine hides a value, or 0 for never. */
+/**
+ * Returns the time at which the engine itself expires a value, or 0 for never. The result is 0 for a value
+ * with a revision, because its writer must delete it.
+ */
 export function goneAt({ expiresAt, revision }: Readonly<Attributes>): number {
   return revision === 0 ? expiresAt : 0;
 }

@@ -62,8 +62,8 @@ export class Levels {
   }
 
   /**
-   * Calls `done` once the tables of level 0 have been searched `count` more times. A seek counts as several
-   * searches. Only the callback of the latest call is kept.
+   * Calls `done` after `count` more searches in tables of level 0. The compactor uses this to merge level 0
+   * when reads visit it often. A second call replaces the first one's callback.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;
@@ -99,7 +99,8 @@ export class Levels {
     for (const table of gone.values()) table!.drop();
     for (const { largestSequence } of added) {
       if (largestSequence <= this.#largestSequence) continue;
-      // The table has new writes, so cached values may be stale.
+      // The table has new writes, not just compacted ones. They may replace cached values, so clear the
+      // cache.
       this.#largestSequence = largestSequence;
       this.#values.clear();
     }
@@ -107,8 +108,8 @@ export class Levels {
   }
 
   /**
-   * Returns the value of `key` for a reader at `sequence` and the time `now`, or `undefined`. Tables are
-   * searched from newest to oldest. `hash` is the key's `bloomHash`.
+   * Returns the newest value of `key` whose sequence number is at most `sequence`. Returns `undefined` if the
+   * key is missing, deleted, or expired at the time `now`. `hash` is the key's `bloomHash`.
    *
    * The value is valid only until the next block is read. Its attributes are copied into `attributes`.
    */
@@ -246,7 +247,10 @@ export class Levels {
     return estimated(() => this.bytesHiddenBy(table.rangeTombstones, largestSequence));
   }
 
-  /** The range tombstones of all tables. They are valid only while the tables are held, as by `cursors`. */
+  /**
+   * The range tombstones of all tables. They are valid only while the tables stay open, which `cursors` and
+   * `hold` ensure.
+   */
   get rangeTombstones(): readonly TombstoneSource[] {
     return this.#version.rangeTombstones;
   }

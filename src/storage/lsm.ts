@@ -211,7 +211,8 @@ class LsmEngine implements DurableEngine {
   /** The store's time in milliseconds. Values that have expired by then are hidden from every read. */
   #time = 0;
   /**
-   * The value that `#time` may take after the next flush. It tells how much data a flush would let expire.
+   * The time that the caller of `advanceTime` will set once the memtable is flushed. If much data will have
+   * expired by that time, the store flushes early to free the space.
    */
   #timeAfterFlush = 0;
 
@@ -258,8 +259,8 @@ class LsmEngine implements DurableEngine {
       table: tableOptions(options, 0),
       flushed: (sealed) => this.#flushed(sealed),
     });
-    // On a node, the block size grows with the store's size. An embedded store (no `env.disk`) must keep the
-    // block size that its user chose, so its size is given as 0.
+    // `tableOptions` chooses larger blocks for a large store. An embedded store (no `env.disk`) must keep the
+    // block size that its user chose, so it reports a size of 0.
     const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
     this.#compactor = new Compactor(
       { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
@@ -405,7 +406,7 @@ class LsmEngine implements DurableEngine {
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const sum = emptyEstimate();
-    // As an approximation, assume that a range tombstone over `gte` covers the whole range.
+    // If a range tombstone covers `gte`, assume that it covers the whole range, and count no older entries.
     let coveringSequence = 0;
     for (const memtable of [
       this.#memtable,
@@ -632,7 +633,8 @@ class LsmEngine implements DurableEngine {
   // --- Faults and write stalls.
 
   /**
-   * Makes the store read-only after a manifest write has run out of space, and waits until the next attempt.
+   * Handles a manifest write that ran out of disk space: makes the store read-only, and resolves when it is
+   * time to try the write again.
    */
   async #retryManifest(error: unknown): Promise<void> {
     if (this.#health.closing) throw error;

@@ -84,8 +84,8 @@ const WAIT_MS_MIN = 1;
 /** The maximum length of one wait. Any remaining delay is carried over to the next group commit. */
 const WAIT_MS_MAX = 20;
 /**
- * The delay is proportional to the time since the previous group commit, which is capped at this value.
- * Otherwise a writer that was idle for a long time would get a long delay.
+ * Writers must wait in proportion to the time that they spent writing, which is estimated as the time since
+ * the previous group commit. The estimate is capped at this value, so that idle time causes no long wait.
  */
 const GROUP_MS_MAX = 2;
 
@@ -121,7 +121,7 @@ export class WriteThrottle {
     const { strain, cause } = this.#strain();
     if (cause === undefined || this.#health.closing) {
       this.#owedMs = 0;
-      // 0 means that the time is unknown. This spares unthrottled writes from reading the clock.
+      // Reset the time instead of updating it, so that unthrottled writes need not read the clock.
       this.#letThroughAt = 0;
       return undefined;
     }

@@ -100,8 +100,8 @@ export class PageCache {
   }
 
   /**
-   * Counts `bytes` of new data, and throws once the total exceeds the size limit. This stops a command early
-   * if the transaction would reject its changes in `save` anyway.
+   * Adds `bytes` to the size of the unsaved changes, and throws if they exceed the limit of a transaction. An
+   * oversized command thus fails early, instead of doing all its work and failing in `save`.
    */
   reserve(bytes: number): void {
     this.#unsavedBytes += bytes;
@@ -140,7 +140,7 @@ export class PageCache {
     decoded.pages.set(page.number, page);
   }
 
-  /** Page numbers are never reused. */
+  /** Returns a new page number. Page numbers are never reused. */
   #allocate(): number {
     this.usage.id ||= this.#store.newCollectionId();
     return this.usage.nextPage++;

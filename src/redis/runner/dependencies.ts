@@ -11,7 +11,7 @@ import type { ScriptLimits } from "../lua/script-limits.ts";
 import type { ScanCursors } from "../scan/scan-cursors.ts";
 import type { WaitersDependencies } from "./waiters.ts";
 
-/** What contains a command that is not a step by itself: a MULTI block or a script. */
+/** Where a nested command runs: in a MULTI block or in a Lua script. */
 export type Nesting = "multi" | "lua";
 
 /** What the runner needs from its node. */

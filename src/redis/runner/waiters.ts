@@ -25,8 +25,8 @@ import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
 export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   /**
-   * Tells a client's node to repeat the command. The outcome is `unreachable` if the node may not have
-   * received the message.
+   * Tells the node of a blocked client to repeat the client's command. The outcome is `gone` if the client
+   * has stopped waiting, and `unreachable` if the node may not have received the message.
    */
   wake(ticket: Ticket, done: (outcome: "waking" | "gone" | "unreachable") => void): void;
 }
@@ -56,7 +56,10 @@ interface WaitedKey {
 /** If a woken client has not repeated its command after this long, the next client in line is woken. */
 const LATE_AFTER_MS = 100;
 const WAKE_AGAIN_MS = 200;
-/** If a client never returns, its waiter is removed this long after the client was due. */
+/**
+ * A blocked client's node repeats the command periodically and at its timeout. If a repetition is overdue by
+ * this long, the client is assumed to be gone, and its waiter is removed.
+ */
 const GRACE_MS = 5_000;
 
 export class Waiters {
@@ -199,8 +202,8 @@ export class Waiters {
     const { clock } = this.#deps;
     this.#deps.wake(waiter.ticket, (outcome) => {
       if (outcome === "waking") return;
-      // Abandoning a waiter wakes the next one. The timer prevents a deep recursion if many clients have
-      // left.
+      // `#abandon` wakes the next waiter, whose client may be gone too. The timer keeps a long series of such
+      // clients from becoming a deep recursion.
       if (outcome === "gone") clock.timer(0, () => this.#isListed(waiter) && this.#abandon(waiter));
       else {
         clock.timer(0, () => this.#markLate(waiter));
@@ -266,8 +269,8 @@ export class Waiters {
 }
 
 /**
- * Returns the consumer to wake next, or `undefined` while an earlier one is awake. Waking one consumer at a
- * time serves them in order.
+ * Returns the next blocked client to wake in a key's queue. Returns `undefined` if a client was already woken
+ * and has yet to repeat its command. Waking one client at a time serves them in order of arrival.
  */
 function nextOf(queue: readonly Waiter[]): Waiter | undefined {
   const next = queue.find(({ state }) => state !== "late");

@@ -75,8 +75,8 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
  */
 const SPARE_FROM = 1 / 32;
 /**
- * One spare file is usually created ahead of time and filled with zeros, which doubles the bytes written.
- * Allowing a second spare leaves room to keep an old segment's file, which needs no zeros.
+ * A new spare file must be filled with zeros, which doubles the bytes written. An old segment's file can be
+ * reused without that. The limit is 2, so that an old file can be kept while a new spare already exists.
  */
 const SPARES_MAX = 2;
 
@@ -116,8 +116,8 @@ export class LogStore {
     options: LogStoreOptions = DEFAULT_LOG_STORE_OPTIONS,
   ): LogStore {
     makeDurableDirectory(env.fs, directory);
-    // After a crash, one file may have the names of both a segment and a spare. Remove the spares first, or
-    // reusing that spare would overwrite the segment.
+    // A crash while a spare file was being renamed to a segment can leave the file with both names. Remove
+    // all spares first, because reusing that spare would overwrite the segment.
     removeSpares(env.fs, directory);
     const heldDirectory = env.fs.holdDirectory(directory);
     try {
@@ -146,8 +146,8 @@ export class LogStore {
     );
     this.#segments = segments;
     this.#noted = durableEnd;
-    // The previous process may have crashed after creating its newest segment, but before syncing the
-    // directory.
+    // The previous process may have created its newest segment and crashed before syncing the directory. Sync
+    // it now, or a power failure could lose that file after more entries are written to it.
     this.#syncDirectory();
     if (segments.length === 0) this.#beginSegment(nextNumber, 0);
     try {
@@ -288,10 +288,11 @@ export class LogStore {
   }
 
   /**
-   * Drops the log of a replica that is removed from this node. Its hard state and the position of its last
-   * entry (the floor) stay forever, because a later replica of the group must honor the votes and
-   * acknowledgements of this one. Once the drop is durable, the caller may delete the data, and then calls
-   * `cleared`.
+   * Drops the log of a replica that is removed from this node. Once the drop is durable, the caller may
+   * delete the replica's data, and then calls `cleared`.
+   *
+   * The term, the vote, and the index and term of the last entry (the floor) are kept forever. A later
+   * replica of the group on this node must honor the earlier votes and acknowledgements.
    */
   drop(group: GroupId): void {
     const log = this.group(group);
@@ -317,9 +318,12 @@ export class LogStore {
   }
 
   /**
-   * Records outside of the log how far the log is durable. Recovery can then distinguish a damaged last
-   * record, which may have been acknowledged, from a write that a crash has interrupted. To be called about
-   * once a second. A full disk is ignored; any other failure is fatal (`LogSyncError`).
+   * Stores, outside of the log, the position up to which the log is synced. To be called about once a second.
+   *
+   * If recovery finds a bad record before that position, the disk has damaged data that may have been
+   * acknowledged. Without the position, it could mistake that record for a write that a crash interrupted.
+   *
+   * A full disk is ignored. Any other failure is fatal (`LogSyncError`).
    */
   async noteEnd(): Promise<void> {
     try {
@@ -334,8 +338,8 @@ export class LogStore {
     try {
       this.#noted.noteNow(this.#durableEnd);
     } catch {
-      // Ignore the failure: the end that was recorded earlier is still valid, and this process writes nothing
-      // more.
+      // Ignore the failure. It only leaves an older durable position on record, and the log is durable up to
+      // that position too.
     }
     this.#noted.close();
     for (const segment of this.#segments) segment.file.close();
@@ -358,8 +362,8 @@ export class LogStore {
     this.#gatheredLocations = spareLocations;
     beginRecord(this.#gathering);
     this.#unwritten = true;
-    // Compute this now, when every compaction mark so far is in the record to flush or in an earlier one.
-    // Later marks will not be durable after this flush, so they must not free a segment yet.
+    // Decide now which segments to delete after this flush. A `compact` call during the flush is only stored
+    // by the next flush, so it must not free a segment yet.
     this.#droppableBelow = this.#oldestNeeded();
   }
 
@@ -390,8 +394,8 @@ export class LogStore {
     const { fs } = this.#env;
     const path = `${this.#directory}/${segmentName(number)}`;
     const spare = this.#spare.take();
-    // A file with this name can only be left from a failed attempt to begin the segment, so nothing in it was
-    // acknowledged.
+    // A failed attempt to begin this segment may have left a file at `path`. Nothing in that file was
+    // acknowledged, so it is safe to remove.
     if (spare === undefined) fs.remove(path);
     const file = openNew(fs, spare ?? path, spare !== undefined);
     const allocatedBytes = spare === undefined ? 0 : file.size();
@@ -399,8 +403,9 @@ export class LogStore {
     beginRecord(record);
     for (const [group, log] of this.#groups) {
       const { index, term } = log.compacted;
-      // If none of the group's current entries is in a file yet, older segments hold only obsolete entries of
-      // the group, for example from before a snapshot. A restart mark makes recovery ignore those.
+      // `oldestSegment` is `undefined` if no file holds a current entry of the group. Older segments may
+      // still hold obsolete entries, for example from before a snapshot, so `writeRestarted` tells recovery
+      // to ignore them.
       if (log.oldestSegment === undefined) writeRestarted(record, group, index, term);
       else writeCompacted(record, group, index, term);
       writeHardState(record, group, log.hardState);
@@ -448,8 +453,8 @@ export class LogStore {
   }
 
   /**
-   * Deletes the segments that no group needed when the last flush began. That flush has made the compaction
-   * marks for their entries durable.
+   * Deletes the segments that no group needed when the last flush began. That flush has durably recorded that
+   * their entries are compacted, so a restart will not look for them.
    */
   #dropSegments(): void {
     while (this.#segments[0]!.number < this.#droppableBelow) {

@@ -64,8 +64,9 @@ export class ApplyBuffer {
   }
 
   /**
-   * Deletes the keys in [gte, lt). It first checks whether there are any, to avoid a needless tombstone. That
-   * check sorts the memtable, so pass `isOccupied` to skip it if the range is known to have keys.
+   * Deletes the keys in [gte, lt). To avoid a needless tombstone, it first looks for a key in the range,
+   * which requires sorting the memtable. Pass `isOccupied` to skip that search if the range is known to have
+   * keys.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {

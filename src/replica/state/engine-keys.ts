@@ -45,8 +45,8 @@ export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 export type Bank = 0 | 1;
 
 /**
- * The largest key, value and batch that the engine must accept: a key with its prefix, a group's meta, and
- * everything that the groups apply in one turn.
+ * The size limits that the engine is opened with. The largest key is a client's key with its prefix, the
+ * largest value is a group's metadata, and the largest batch is all that the groups apply in one turn.
  */
 export const ENGINE_LIMITS = {
   keyBytesMax: ENGINE_KEY_BYTES_MAX,
@@ -75,7 +75,9 @@ export function shardOfEngineKey(engineKey: Uint8Array): ShardId {
   return shardId(readUint(engineKey, 1, 2));
 }
 
-/** The keyspace and the key in the engine key of a value. The key is borrowed. */
+/**
+ * Extracts the keyspace and the client's key from an engine key. The returned key is a view of `engineKey`.
+ */
 export function partsOf(engineKey: Uint8Array): {
   readonly keyspace: KeyspaceId | undefined;
   readonly key: Uint8Array;
@@ -183,7 +185,10 @@ export class EngineKeys {
     return this.in(shard, this.bank(shard), tail);
   }
 
-  /** The range of a keyspace in the active bank. Owned by the caller. */
+  /**
+   * The range of engine keys that holds a keyspace's values, pages or expiry index, as `section` selects. The
+   * caller owns the result.
+   */
   keyspaceSpan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -194,7 +199,7 @@ export class EngineKeys {
     return [gte, prefixEnd(gte)!];
   }
 
-  /** The range of a collection's pages. Owned by the caller. */
+  /** The range of engine keys that holds the pages of the collection `id`. The caller owns the result. */
   pageSpan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -203,7 +208,7 @@ export class EngineKeys {
     return [this.ofPage(shard, keyspace, id, 0).slice(), this.ofPage(shard, keyspace, id + 1, 0).slice()];
   }
 
-  /** The range of one bank. Owned by the caller. */
+  /** The range of engine keys of one bank of a shard. The caller owns the result. */
   span(shard: ShardId, bank: Bank): readonly [gte: Uint8Array, lt: Uint8Array] {
     const at = (last: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, last);
     return [at(bank), at(bank + 1)];

@@ -3,8 +3,8 @@ import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
 /**
- * All sessions of a group may take this many times the memory allowed for one shard's sessions. The limit
- * ensures that they fit into a snapshot's metadata.
+ * The sessions of a whole group may take this many times the memory that one shard's sessions may take. This
+ * keeps them small enough for a snapshot's metadata.
  */
 const SHARD_LIMITS_PER_GROUP = 3;
 /** An eviction has to visit all sessions, so it frees this fraction of the limit at once. */
@@ -59,7 +59,8 @@ export class GroupSessions {
   }
 
   /**
-   * Restores each shard's table. If the group has split before the dump, drops the tables of the lost shards.
+   * Replaces the session tables with `dumps`, one per shard. There are fewer dumps than tables if the group
+   * has split meanwhile. The extra tables belong to shards that have moved away, and are dropped.
    */
   restore(dumps: readonly unknown[]): void {
     this.#tables.length = dumps.length;
@@ -72,8 +73,9 @@ export class GroupSessions {
   }
 
   /**
-   * Adds `weight` to the total, and evicts the least recently used sessions if the group exceeds its limit. A
-   * group with one shard relies on the limit that its table enforces.
+   * Adds `weight`, a measure of the sessions' memory, to the group's total. If the total exceeds the limit,
+   * evicts the least recently used sessions. A group with one shard skips this, because that shard's table
+   * enforces its own limit.
    */
   #grow(weight: number): void {
     this.#weight += weight;

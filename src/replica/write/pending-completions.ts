@@ -11,8 +11,8 @@ import { SESSION_EXPIRED } from "../state/sessions.ts";
 export class PendingCompletions {
   readonly #completions: Completion[] = [];
   /**
-   * A summary of each session, by `hashOf`. A new request almost always has a sequence number above
-   * `highestSequence`, so `lookup` rarely has to search `#completions`.
+   * For each session, the number of its pending completions and their highest sequence number. A write with a
+   * higher number is no retry, so `lookup` can skip the search of `#completions`.
    */
   readonly #sessions = new Map<number, { count: number; highestSequence: number }>();
 
@@ -51,8 +51,8 @@ export class PendingCompletions {
 }
 
 /**
- * Includes the shard, because sessions of different shards may have the same id. A hash collision only causes
- * an unnecessary search.
+ * The key of a session in `#sessions`. It includes the shard, because sessions of different shards may have
+ * the same id. A collision only causes an unnecessary search.
  */
 function hashOf(shard: ShardId, session: number): number {
   return (session & 0xfffff) * SHARDS_MAX + shard;

@@ -92,8 +92,8 @@ export class SpareFiles {
   }
 
   /**
-   * Creates a spare in the background, if there is none. `part` is the number of the current log file. A
-   * failure is ignored, because spares are optional, and is not retried until `part` changes.
+   * Creates a spare in the background, if there is none. A failure is ignored, because spares are optional.
+   * `part` is the number of the current log file: after a failure, the next attempt waits for the next file.
    */
   want(part: number): void {
     const { fileBytes: bytes, max } = this.#options;

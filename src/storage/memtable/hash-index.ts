@@ -1,18 +1,22 @@
 import { assert } from "../../lib/assert.ts";
 
 const BUCKETS_MIN = 64;
-/** Integers per bucket: the key's hash, the node, and the offset and length of its key in the arena. */
+/**
+ * A bucket is four integers: the key's hash, the number of the memtable node that describes its newest
+ * version, and the offset and length of the key in the memtable's buffer (the arena).
+ */
 const BUCKET_INTS = 4;
 const NODE = 1;
 const KEY_OFFSET = 2;
 const KEY_LENGTH = 3;
 
 /**
- * A hash table with open addressing, from each key to its newest node. The upper bits of the hash choose the
- * bucket, so growing the table copies the buckets in order. The table never shrinks.
+ * A hash table with open addressing, from each key of a memtable to the node that describes its newest
+ * version. The upper bits of the hash choose the bucket, so growing the table copies the buckets in order.
+ * The table never shrinks.
  *
- * A bucket also stores where the key is in the arena, so a lookup need not read the node. In a large
- * memtable, that saves a CPU cache miss of 100 to 200 ns.
+ * A bucket also stores where the key's bytes are, so a lookup can compare keys without reading the node. In a
+ * large memtable, that saves a CPU cache miss of 100 to 200 ns.
  */
 export class HashIndex {
   /**
@@ -58,7 +62,7 @@ export class HashIndex {
     }
   }
 
-  /** Returns the node in a bucket, or 0 if the bucket is empty. */
+  /** Returns the number of the memtable node in a bucket, or 0 if the bucket is empty. */
   nodeIn(bucket: number): number {
     return this.#buckets[bucket + NODE]!;
   }

@@ -17,8 +17,8 @@ import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * The work, in bytes, that a script is charged for a command such as PUBSUB CHANNELS. These commands can be
- * slow, so the charge is high enough to trigger a check of the script's time limit.
+ * A script's time limit is checked after a certain amount of work, which is counted in bytes. Commands such
+ * as PUBSUB CHANNELS can be slow, so each counts as this many bytes, enough to trigger a check.
  */
 const ANSWER_BYTES = 256 * 1024;
 
@@ -35,7 +35,8 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     cursors,
     features: server.features,
     scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
-    // Nodes that start in the same millisecond must not get the same random numbers.
+    // The seed includes the node's name, so that nodes that start in the same millisecond get different
+    // random numbers.
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,
     pausedBytesMax: server.limits.heldBytesMax / 2,

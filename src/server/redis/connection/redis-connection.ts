@@ -126,7 +126,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.redirects = false;
   }
 
-  // The members that `BufferedConnection` calls.
+  // The members below are the interface that `BufferedConnection` uses.
 
   get isBlocked(): boolean {
     return this.#blocked !== undefined;
@@ -179,8 +179,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     try {
       if (!this.#handle(args)) this.#blocked = args;
     } catch (error) {
-      // If the command already has a position in the reply queue, its reply may be partly written, and an
-      // error can't replace it.
+      // The client normally gets the error as its reply. But if `nextPosition` has moved, a part of the
+      // command's real reply may already be written, so the error is rethrown instead.
       if (replies.nextPosition !== position) throw error;
       this.#admission.reject(errorText(failureResponse(error, this.server.log)));
     }
@@ -245,16 +245,17 @@ export class RedisConnection implements ConnectionProtocol, Client {
   #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
     if (reads !== true) return false;
-    // A read that overtakes an earlier one is run a second time. Wait while that is likely, because even a
-    // read-only function may change its library's variables.
+    // Wait in two cases. First, a read that overtakes an earlier read is run again, and a function must not
+    // run twice, because even a read-only one can change its library's variables. Second, this node's cached
+    // copy of the libraries has expired and is being read again.
     return (
       (isReadOnly && this.#dispatcher.mayRepeatRead) || !this.server.functions.isReadyFor(args, this.#resume)
     );
   }
 
   /**
-   * Whether a write has to wait for room at the `WriteGate`. The gate does not count a blocking command,
-   * which may stay in flight indefinitely.
+   * Whether a write has to wait because the node has too many bytes of writes in flight (`WriteGate`).
+   * Blocking commands such as BLPOP are exempt, because they may stay in flight indefinitely.
    */
   #waitsForRoom(pending: PendingCommand): boolean {
     if (!pending.writes) return false;
@@ -291,7 +292,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   retryReads(): void {
-    // If the client has closed its side or the node is stopping, do not wait for a command such as BLPOP.
+    // The client has closed its side, or the node is stopping. If a command such as BLPOP is waiting for
+    // data, give it up and close the connection.
     if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
       this.server.blocked.remove(this.id);
       this.connection.finish();
@@ -320,7 +322,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (this.#scheduler.hasPipeline) this.server.guard.later(this.#dispatcher.flush);
   }
 
-  // The members that commands call.
+  // The members below are the interface that command implementations use.
 
   get protocolVersion(): 2 | 3 {
     return this.#replies.writer.protocolVersion;
