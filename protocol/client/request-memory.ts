@@ -11,7 +11,7 @@ type ByteFields = { [name: string]: Uint8Array | undefined };
 export const REQUEST_BYTES = 256;
 /** The approximate memory overhead of one comparison or operation in a `transaction` request. */
 const ITEM_BYTES = 64;
-/** A request is copied if it keeps a buffer in memory that is more than this many times its own size. */
+/** `unpinned` copies a request if the buffer that it points into is more than this many times its size. */
 const PINNED_TIMES_MAX = 2;
 
 /**

@@ -1,4 +1,4 @@
-/** Encodes and decodes responses as frames. `README.md` describes each body in a table. */
+/** Encodes and decodes responses as frames. `protocol/README.md` lists the fields of each response. */
 
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";

@@ -79,8 +79,8 @@ export interface RunnerOptions {
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
 /**
- * While leaders are unknown, only a limited number of requests keep retrying; the rest wait until a leader is
- * found. After this time the waiting requests retry anyway, because a node may be able to forward them.
+ * While the client knows no leader, only a few requests keep retrying, and the others wait until a leader is
+ * found. This is the longest wait. Afterwards a request retries anyway, in case a node can forward it.
  */
 const HELD_MS = 2000;
 /**
@@ -110,7 +110,7 @@ const REVIVE_EVERY_MS = 500;
 const REVIVE_EVERY_MS_MAX = 30_000;
 
 export class RequestRunner implements ConnectionOwner, SessionOwner {
-  /** Called when the client is closed. */
+  /** The callbacks to run when the client is closed. */
   readonly onClose = new Set<() => void>();
   readonly #env: ClientEnv;
   readonly #options: RunnerOptions;
@@ -226,7 +226,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Starts a request. The promise rejects with a `FlotillaError`. A route with a `slot` requires a topology.
+   * Sends a request, with retries. Rejects with a `FlotillaError`. If `route` names a slot, the caller must
+   * have fetched the topology first.
    */
   async run<T>(request: Outgoing, answer: Answer<T>, route: Route): Promise<T> {
     const site = this.#deadlines.isEmpty ? callSite() : undefined;
@@ -383,7 +384,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       if (this.#topology.replace(topology)) this.#sessions = [];
       this.#closeOldConnections();
     }
-    // Even if the topology is unchanged, a known leader may be reachable again.
+    // Retry the waiting requests even if the topology is unchanged: their leader may be reachable again.
     this.#retryFound();
   }
 
@@ -474,7 +475,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #dispatch(pending: PendingRequest): void {
-    // While `close` fails the requests in flight, queued writes move up and arrive here. Do not send them.
+    // `close` fails the requests in flight, which makes room for queued writes. Do not send those writes.
     if (this.#closed) return;
     pending.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
@@ -488,9 +489,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Marks the outcome of a change as unknown: its last attempt may have been executed, or may still be. In a
-   * leaderless keyspace, the client also advances its clock past any timestamp that this attempt can get, so
-   * that its later writes win over it.
+   * Notes that the last attempt of a change may have been executed, or may still be.
+   *
+   * In a leaderless keyspace, the write with the highest timestamp wins. So the client also advances its
+   * clock past any timestamp that the attempt can get, or the attempt could overwrite the client's later
+   * writes.
    */
   #doubt(pending: PendingRequest): void {
     if (!pending.isChange) return;
@@ -499,8 +502,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Reconnects in the background to the nodes that are down. `isUrgent` skips the usual interval. Retries set
-   * it, because the nodes that the client still reaches may be a minority that cannot serve them.
+   * Reconnects in the background to the nodes that are down, at most once per interval unless `isUrgent` is
+   * set. A retry is urgent, because the nodes that are still connected may be a minority that cannot serve
+   * it.
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
@@ -603,7 +607,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       return;
     }
     // UNAVAILABLE normally means that nothing was done. But nodes before version 0.4.0 also return it if they
-    // have forwarded an administrative change and got no response.
+    // have forwarded an administrative change and got no response, so treat that change's outcome as unknown.
     if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
     if (!facts.retryable || !this.#mayRetry(pending)) {
       this.#fail(pending, error);
@@ -767,8 +771,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #error(pending: PendingRequest, code: ErrorName): FlotillaError {
-    // NOT_AN_INTEGER proves that nothing was written, even if an earlier attempt timed out: the session gives
-    // every attempt the same result.
+    // After a timeout, the outcome is unknown unless a retry got NOT_AN_INTEGER. The session gives every
+    // attempt the same result, so that error proves that no attempt has written anything.
     const outcome: Outcome = pending.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
     const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";

@@ -68,7 +68,10 @@ export class Fetcher {
     );
   }
 
-  /** The timeout counts from `progressMs`: when data last arrived, or else when fetching began. */
+  /**
+   * Fetches `needs` from their groups in parallel. The timeout counts from `progressMs`, the time at which
+   * data last arrived or, if none has, at which fetching began.
+   */
   async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
     const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
     const allowed = needs.filter(
@@ -110,7 +113,7 @@ export class Fetcher {
     }
   }
 
-  /** Stores the results of a response, and returns the needs that it leaves unanswered. */
+  /** Stores the keys and pages in a group's response. Returns the items of `needs` that are still missing. */
   #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
     const { work } = this.#deps.host.budget;
     this.timeMs = Math.max(this.timeMs, response.uint());
@@ -144,12 +147,15 @@ function requestAt(needs: readonly Need[], start: number): readonly Need[] {
 
 /**
  * Removes duplicates from a list of things to fetch. Duplicates of a key merge into one item with all their
- * WATCH tokens. The other items keep their order, because a shard must be locked before it is scanned.
+ * WATCH tokens. Items other than keys keep their order, so that a shard's lock still precedes its scan.
  */
 function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
   const keys = new KeyMap<KeyNeed>();
   const others = new Map<string, Need>();
-  /** The arrays of WATCH tokens that were copied here. The caller's arrays must not be modified. */
+  /**
+   * The arrays of WATCH tokens that this function has created. It may append to them, but not to the
+   * caller's.
+   */
   const copies = new Set<readonly string[]>();
   for (const need of needs) {
     work.charge();

@@ -37,23 +37,29 @@ export interface Run {
   /** The index of the run's first mutation in `Runs.mutations`. */
   readonly start: number;
   /**
-   * If this run is discarded, all runs from this index on are repeated. Normally it is the run's own index.
-   * It is lower if an earlier run called a Lua function before its keys were fetched: changes to Lua
-   * variables can be undone only back to that call.
+   * The index in `Runs.list` of the first run to repeat if this run is discarded. Normally it is this run's
+   * own index.
+   *
+   * The exception is an earlier run that called a Lua function while some of its keys were not fetched. Lua
+   * variables can be restored only to their state before that call, so the repetition starts at that run.
    */
   readonly repeatsFrom: number;
   /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
   readonly share: number;
   readonly steps: Readonly<Steps>;
-  /** The latest time that the command TIME has returned in this batch, up to and including this run. */
+  /**
+   * The latest time that the command TIME has returned in this batch so far. The next run starts from it, so
+   * that TIME never goes back.
+   */
   readonly latestWallMs: number;
 }
 
 interface Steps {
   count: number;
   /**
-   * Whether a step has written to several shards. Commands such as MSET, which can be sent to each group
-   * separately, do not count.
+   * Whether a step that must be atomic has written to several shards. MSET does not count, because version
+   * 0.3.0 split it by shard. A backup by that version could save half of an atomic step, so a group that has
+   * applied one refuses such backups.
    */
   isStrict: boolean;
   /** The index in `Runs.mutations` at which the next step's mutations will begin. */
@@ -65,7 +71,10 @@ const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /** An upper bound on the bytes that encoding adds to a mutation's key and value. */
 const MUTATION_BYTES = 80;
-/** The estimated encoded size of a blocked client: a fixed part, and the bytes per character of a name. */
+/**
+ * For estimating the bytes that a client blocked in a command such as BLPOP adds to the commit: a fixed part,
+ * plus up to 3 bytes for each character of the user's and the node's name.
+ */
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;
 /**
@@ -80,9 +89,9 @@ const scratch = new ByteWriter();
  * Executes the requests of a batch, in order, on the keys fetched so far. If a request needs a key that is
  * not fetched yet, `batch.ts` discards its run, fetches the key, and runs it again.
  *
- * The real revision of a write is assigned later, by the participant. Until then, the write has a temporary
- * revision above `BATCH_REVISIONS`, which is never stored. A request that compares it with a revision from a
- * client finds a mismatch, as it should, because the key has changed.
+ * A write gets its real revision only later, from the group that stores the key. Until then, it has a
+ * temporary revision above `BATCH_REVISIONS`, higher than any real one. So a later "write if the revision is
+ * still 7" in the same batch fails, as it should, because the key has changed.
  */
 export class Runs {
   readonly list: Run[] = [];
@@ -94,7 +103,10 @@ export class Runs {
   readonly #layout: KeyLayout;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
-  /** The first run that may have changed Lua variables based on unfetched keys, and how to undo that. */
+  /**
+   * The first run that called a Lua function before all its keys were locked and fetched. The function may
+   * have stored wrong data in the variables of its library; `undo` restores those variables.
+   */
   #firstInDoubt:
     | { readonly undo: () => boolean; readonly index: number; readonly misses: Misses }
     | undefined;
@@ -129,8 +141,9 @@ export class Runs {
   }
 
   /**
-   * The revision that the coordinator's group must reach with this commit. New collections take their ids
-   * from revisions, so if the revision stayed lower, a later batch could assign the same id again.
+   * The revision to which the commit must raise the coordinator's group. A new collection takes its id from
+   * the batch's revision counter, which starts at the group's revision. Without the raise, the next batch
+   * could assign the same id again.
    */
   get revision(): number {
     return this.#revision - BATCH_REVISIONS;
@@ -147,7 +160,10 @@ export class Runs {
     this.#keys.setTime(nowMs);
   }
 
-  /** Discards the runs from `index` on. Earlier runs go too if their Lua calls must be undone with them. */
+  /**
+   * Discards the run at `index` and all later ones. If an earlier run called a Lua function while some of its
+   * keys were not fetched, discarding starts at that run instead.
+   */
   truncate(index: number): void {
     const length = this.list[index]?.repeatsFrom;
     if (length === undefined) return;
@@ -157,11 +173,11 @@ export class Runs {
   }
 
   /**
-   * Runs a request on top of the earlier runs, and appends the run to `list`. Up to `guessesMax` reads of
-   * unfetched keys are answered as if the key did not exist.
+   * Executes a request after the earlier runs, and appends its run to `list`. The first `guessesMax` reads of
+   * keys that are not fetched yet find no key, so that the run goes on and reveals which other keys it needs.
    *
-   * Returns `false` if the request must wait for a later batch: either keys must be evicted to make room for
-   * it, or it asks for the revision of a key that this batch has written, which is not assigned yet.
+   * Returns `false` if the request must wait for a later batch. That happens if its keyspace must evict keys
+   * first, or if it reads the revision of a key that this batch has written, which is not assigned yet.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
@@ -241,8 +257,9 @@ export class Runs {
   }
 
   /**
-   * Undoes what runs on unfetched keys have written to the variables of Lua libraries, and marks those runs
-   * for repetition. Call it before requests outside the batch can run, since they would see the variables.
+   * Restores the variables of Lua libraries, if a function has changed them in a run whose keys were not all
+   * locked and fetched. That run must then be repeated. Call this before any request outside the batch can
+   * run, because that request would see the wrong variables.
    */
   undoVariables(): void {
     if (this.#firstInDoubt?.undo()) {
@@ -253,8 +270,9 @@ export class Runs {
   }
 
   /**
-   * Finalizes a read that ran without locks, and returns its run. If the read had changed Lua variables,
-   * those changes were undone, so it runs again. Returns `undefined` if it then needs unfetched keys.
+   * Returns the final run of a read whose keys were fetched without locks. If `undoVariables` has undone the
+   * read's changes to Lua variables, the read runs once more to redo them. Returns `undefined` if that second
+   * run needs keys that are not fetched.
    */
   confirm(): Run | undefined {
     const [provisional] = this.list;
@@ -318,8 +336,9 @@ function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): 
 }
 
 /**
- * Removes temporary revisions from the result of a `transaction` request. The request's own, `own`, becomes
- * 0. Returns `undefined` if the result has the revision of another request in the batch.
+ * Removes temporary revisions, which a client must not see, from the result of a `transaction` request. `own`
+ * is the revision of the request's own writes, and becomes 0. Returns `undefined` if the request has read a
+ * key that an earlier request of the batch wrote.
  */
 function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
   const { succeeded, results: found } = decodeTransactionResult(encoded);

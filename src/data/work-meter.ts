@@ -20,7 +20,10 @@ export interface Work {
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
-  /** Counts a new item in a sorted tree. Each raises the CPU limit a little, so a huge ZADD can finish. */
+  /**
+   * Counts an item inserted into a sorted collection. Each item raises the command's CPU limit a little, so
+   * that a huge ZADD can finish.
+   */
   addedItem(): void;
 }
 
@@ -34,7 +37,7 @@ export interface WorkClock {
 }
 
 export interface WorkLimits {
-  /** The CPU time that a command may use without a pause. */
+  /** The CPU time that a command may use in one stretch, during which no other client is served. */
   readonly commandCpuMs: number;
   /** The CPU time that a script may use, including the commands that it calls. */
   readonly scriptCpuMs: number;
@@ -155,8 +158,8 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * Gives a MULTI block `cpuMs` more CPU time for one of its commands. Unused time is dropped at the next
-   * `check`, so cheap commands cannot save up time for an expensive one.
+   * Raises the CPU limit of a MULTI block by `cpuMs`, for one of its commands. The next `check` takes back
+   * what was not used, so that many cheap commands cannot save up time for an expensive one.
    */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;

@@ -229,7 +229,7 @@ export interface Listener {
 
 export interface ConnectionHandler {
   opened(connection: Connection): void;
-  /** `bytes` belongs to the handler, which may keep it. */
+  /** Bytes have arrived. The handler owns `bytes`, and may keep them. */
   received(connection: Connection, bytes: Uint8Array): void;
   /** The operating system has taken all queued bytes. */
   drained?(connection: Connection): void;

@@ -36,7 +36,10 @@ const NO_PING = 0;
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
   heard(node: NodeId): void;
-  /** Returns the earliest time at which `node` can have sent the frame with this header. */
+  /**
+   * Returns a lower bound, on this node's clock, for the time at which `node` sent a frame. The frame's
+   * `header` tells which of this node's frames the sender had already received.
+   */
   dateOf(node: NodeId, header: number): number;
   left(incoming: IncomingPeer, node: NodeId): void;
 }
@@ -75,7 +78,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #closed = false;
   readonly #acceptedMs: number;
   readonly #silence: Silence;
-  /** The earliest time at which the peer can have sent the Raft messages that are being decoded. */
+  /** The Raft messages being decoded were sent at this time or later, by this node's monotonic clock. */
   #dateMs = 0;
 
   constructor(

@@ -183,8 +183,9 @@ class Raft implements RaftCore {
   }
 
   /**
-   * Sends the leader a heartbeat reply, although no heartbeat has arrived. An idle leader then resumes its
-   * heartbeats, and a leader that commits more entries tells this follower at once.
+   * Sends the leader a heartbeat reply, although no heartbeat has arrived. The reply proves that this
+   * follower is alive, and wakes a quiescent leader. It also asks the leader to send its next commit index
+   * without waiting for a heartbeat, so that stale reads here see new writes sooner.
    */
   #replyToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
@@ -218,8 +219,8 @@ class Raft implements RaftCore {
     if (message.to !== this.#config.id || message.from === this.#config.id) return;
     if (isAnswer(message) && !isMember(this.membership.configuration, message.from)) return;
     this.#wakeSelf();
-    // Answer a request of an older term with the current term. Adopt a newer term (Raft §5.1), except in the
-    // two cases below.
+    // A request of an older term is answered with the current term. A newer term is adopted (Raft §5.1), but
+    // not always from a vote request, which may be ignored or be only a pre-vote.
     if (message.term < this.term) this.#answerOld(message);
     else if (message.kind === "vote") this.#election.onVoteRequest(message);
     else if (message.kind === "voteReply" && message.preVote && message.granted) {
@@ -325,7 +326,8 @@ class Raft implements RaftCore {
 
   continueAlone(index: LogIndex): void {
     this.#wakeSelf();
-    // Begin a new term, so that the entries below cannot be mistaken for the lost leader's at the same index.
+    // The no-op entries below take indexes at which the lost leader may have written other entries. Raft
+    // identifies an entry by its index and term, so give them a new term.
     this.#election.becomeFollower(nextTerm(this.term));
     this.#updateRole();
     while (this.#log.lastIndex < index) this.#log.append(this.term, "noop", NO_DATA);
@@ -342,8 +344,8 @@ class Raft implements RaftCore {
   }
 
   unreachable(node: NodeId): void {
-    // In an idle group, a follower that wakes up expects heartbeats again. So `wake` also wakes the leader,
-    // or the follower would time out and replace a healthy leader.
+    // Wake a quiescent group. On a follower, `wake` also wakes the leader; otherwise the follower would get
+    // no heartbeats, time out, and replace a healthy leader.
     this.wake();
     this.#leadership?.onUnreachable(node);
     this.#election.onUnreachable(node);

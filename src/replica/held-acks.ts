@@ -27,8 +27,8 @@ export class HeldAcks {
   }
 
   /**
-   * Sends the held acknowledgements, unless they must still be held. Drops those from terms before `term`,
-   * because a leader takes a reply as proof that this node still follows it.
+   * Sends the held acknowledgements, if the follower has caught up. Drops those of terms before `term`,
+   * because the old leader would take them as proof that this node still follows it.
    */
   release(term: Term): void {
     if (this.isEmpty || this.#mustHold()) return;

@@ -1,6 +1,6 @@
 /**
- * Sends a pipeline of one step in the form of version 0.2.0, and converts the result back, so the Redis
- * server knows only pipelines.
+ * Sends a pipeline of one step as the older, single-step request of version 0.2.0, for nodes that could not
+ * accept the pipeline. The result is converted back, so the Redis server deals only with pipelines.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { type CallResult, encodeResult } from "../../protocol/client/call-codec.ts";
@@ -13,8 +13,8 @@ import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // A pipeline adds a header, with which a MULTI block of the maximum size would be too large for older
-  // nodes.
+  // A MULTI block of the maximum size fits into a single-step request. With a pipeline's header added, older
+  // nodes would refuse it as too large.
   if (pipeline.bytes > CALL_BYTES_MAX) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
 }
@@ -28,8 +28,8 @@ export function sendSingleStep(
 ): void {
   const { steps, scripts } = request.pipeline as LocalPipeline;
   if (scripts.some(({ text }) => text === undefined)) {
-    // The single-step form cannot name a script by its hash. A result without replies makes the sender repeat
-    // the request with the texts of the scripts.
+    // A single-step request must carry the text of each script, and here only a hash is known. Answer with no
+    // replies, which makes the caller repeat the request with the texts.
     sink.reply(requestId, responseOf({ replies: [], messages: [] }));
     return;
   }

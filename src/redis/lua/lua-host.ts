@@ -9,8 +9,8 @@ import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 import { parseLibraryShebang } from "./shebang.ts";
 
 /**
- * Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Run and check
- * scripts within `WorkMeter.measure`.
+ * Owns the Lua interpreter. It creates one on first use, and discards it if a script was stopped midway or
+ * the interpreter holds too much memory. Run and check scripts only within `WorkMeter.measure`.
  */
 export class LuaHost {
   readonly #work: WorkMeter;
@@ -34,8 +34,9 @@ export class LuaHost {
   }
 
   /**
-   * Keeps or undoes the changes that functions have made to the variables of their libraries. Returns whether
-   * it has undone any. Call it outside of `WorkMeter.measure`, because it must have no time limit.
+   * Undoes (if `undoes` is true) or keeps the changes that Lua functions have made to the variables of their
+   * libraries. Returns whether it has undone any. Call it outside of `WorkMeter.measure`, so that no CPU
+   * limit can abort it halfway.
    */
   endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;

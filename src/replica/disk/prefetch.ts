@@ -10,11 +10,14 @@ import type { GroupData } from "../state/group-data.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { Overlay } from "../write/overlay.ts";
 
-/** If no read has missed the cache lately, `prefetch` first tries only this many items as a sample. */
+/**
+ * If no read has missed the cache lately, `prefetch` tries only this many items. It reads all items only if
+ * one of the samples misses.
+ */
 const SAMPLES = 4;
 /**
- * A prefetch ends after it has found this many bytes in memory, because the work may need only the first of
- * many large values.
+ * A prefetch stops after it has found this many bytes in memory. The request may use only the first of many
+ * large values, and reading the rest would waste time.
  */
 const FOUND_BYTES_MAX = 16 * 1024 * 1024;
 const MISSED = new Error("not in memory");

@@ -28,7 +28,10 @@ export interface EntryLocation {
  */
 export class GroupLog implements LogReader {
   hardState: HardState = EMPTY_HARD_STATE;
-  /** The last log position that any removed replica of this group had reached on this node. */
+  /**
+   * The index and term of the last entry that an earlier, removed replica of this group had on this node. The
+   * current replica must not vote for a candidate whose log ends before that entry.
+   */
   floor: LogFloor = NO_FLOOR;
   /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
@@ -132,8 +135,8 @@ export class GroupLog implements LogReader {
   }
 
   /**
-   * Replays a compaction mark during recovery: drops the entries up to `index`. Returns `false` if the log's
-   * entry at `index` has a term other than `term`.
+   * Repeats, at startup, a compaction that the log file records: drops the entries up to `index`. Returns
+   * `false` if the entry at `index` does not have the term `term`.
    */
   begin(index: LogIndex, term: Term): boolean {
     if (index < this.#compactedIndex) return true;

@@ -75,7 +75,8 @@ export class SlowDiskDetector {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
-    // Add two ticks, for the partial tick intervals at the start and at the end of the sync.
+    // Cap the duration by the ticks that ran during the sync, so that a suspension of the process does not
+    // count. The two extra ticks cover the partial intervals at the start and at the end.
     const seenMs = Math.min(tookMs, (this.#ticksUnderWay + 2) * this.#tickMs);
     const isSluggish = seenMs >= this.#limits.slowSyncMs / 4;
     if (isSluggish) this.#lastBadMs = nowMs;
@@ -84,8 +85,8 @@ export class SlowDiskDetector {
   }
 
   /**
-   * Subtracts `ms` from the current sync's duration. During that time, the node was too busy to notice the
-   * end of the sync.
+   * Subtracts `ms` from the current sync's duration, because the event loop was busy for that long and could
+   * not have noticed the end of the sync.
    */
   discount(ms: number): void {
     if (this.#beganMs !== undefined) this.#beganMs += ms;

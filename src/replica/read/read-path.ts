@@ -58,8 +58,8 @@ interface PostponedRead {
 }
 
 /**
- * A read that waits for a lock. It does not repeat its ReadIndex round afterwards, because the coordinator's
- * next batch might lock the key again during that round, and so on forever.
+ * A read that waits for a locked key. Once the lock is released, the read runs without a new ReadIndex round.
+ * During such a round, the coordinator could lock the key again, and the read might never finish.
  */
 interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
@@ -76,12 +76,12 @@ interface ParkedRead extends ParkedRequest {
 const PREPARATIONS_MAX = 256;
 
 /**
- * After a cache miss, `answerAtOnce` returns `undefined` for this many calls without trying. While data is on
- * the disk, its attempts (two for each read) would mostly be wasted lookups.
+ * After a read has missed the cache, `answerAtOnce` gives up without a lookup for this many calls. The next
+ * reads will probably miss too, and a failed attempt only adds a lookup to the normal read path.
  */
 const SKIPPED_AT_ONCE = 15;
 
-/** A response of up to this size is never postponed for its size. */
+/** A response above this size counts as long, and may be postponed so that short reads go first. */
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
 const ENTRY_BYTES = 512;
@@ -98,7 +98,9 @@ export class ReadPath {
   /** The reads that wait for locks, and the value of `LockTable.releases` when they began to wait. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #parked: Parked<ParkedRead>;
-  /** The disk fetches that the most recently executed read has started. */
+  /**
+   * Set if the most recent read has started to load data from the disk; it tells when that data has arrived.
+   */
   #lastWait: DiskWait | undefined;
   #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
@@ -150,8 +152,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers a read from the applied state. Returns `undefined` if the response is long, or if the read must
-   * wait for a lock, a log entry or the disk.
+   * The fast path for reading one key: returns the response directly from the applied state. Returns
+   * `undefined` if the response is long, or if the read must wait for a lock, a log entry or the disk.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (this.#skippedAtOnce > 0) {
@@ -167,8 +169,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers a stale read from the applied state. A read that is long or needs the disk is answered later; if
-   * `mayWait` is false, such a read is not accepted, and the result is `false`.
+   * Answers a stale read from the applied state. A read that is long or needs the disk must be queued. If
+   * `mayWait` is false, that read is left unanswered instead, and the method returns `false`.
    */
   readStale(
     home: ShardId,
@@ -226,21 +228,22 @@ export class ReadPath {
   }
 
   /**
-   * Records that the leader's commit index was `commit` at `atMs` or later. `ageMs` is computed from this.
+   * Records that the leader had committed nothing beyond `commit` at the time `atMs`. Once this replica has
+   * applied `commit`, its data is at least as new as `atMs`.
    */
   noteCommit(commit: LogIndex, atMs: number): void {
     if (atMs > Number.NEGATIVE_INFINITY) this.#staleness.heard(commit, this.#state.index, atMs);
   }
 
   /**
-   * Adds to a leader's message the age of its commit index, that is, the time since a majority last confirmed
-   * this leader. Followers compute the age of their data from it.
+   * Adds `ageMs` to a leader's message: the time since a majority last confirmed this leader. A newer leader
+   * may have committed entries during that time, so a follower adds it to the age that stale reads report.
    */
   withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
     if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
     this.noticePause();
     const nowMs = this.#deps.clock.nowMs();
-    // The receiver counts toward the majority: if it accepts this message, it still follows this leader.
+    // Count the receiver toward the majority: a receiver that follows a newer leader ignores the age anyway.
     const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
     return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
   }
@@ -269,7 +272,8 @@ export class ReadPath {
   }
 
   /**
-   * Returns the last time at which a majority accepted this leader. `follower` counts as accepting it now.
+   * Returns the last time at which a majority was known to follow this leader. If `follower` is given, that
+   * node is assumed to follow it at `nowMs`.
    */
   #followedAtMs(nowMs: number, follower?: NodeId): number {
     const { term, membership } = this.#core;
@@ -395,8 +399,8 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
-    // The leader lets waiting reads run before it grants the coordinator's next locks. A follower cannot, so
-    // there the key might be locked again every time that the read is retried.
+    // Only a leader can make sure that waiting reads run before the coordinator locks the key again. On a
+    // follower, the read might find the key locked at every retry, so redirect it to the leader.
     if (this.#core.role !== "leader") {
       this.#deps.stats.errors++;
       sink.reply(requestId, notLeader());
@@ -436,15 +440,15 @@ export class ReadPath {
       this.#queue.wait(reads, index);
       return;
     }
-    // Only a leader can advance the log time. Refuse the reads, because they could return keys that expired
-    // long ago.
+    // The reads met keys that have expired by the clock but not by the log time, and only a leader can
+    // advance the log time. Redirect the reads rather than return expired keys.
     this.#deps.stats.errors += reads.length;
     for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());
   }
 
   /**
-   * If this machine was suspended, its monotonic clock stood still for an unknown time. Then a lease may have
-   * ended, and data that seem current may be old.
+   * Ends the lease and forgets the age of the data if this machine was suspended. The monotonic clock stands
+   * still during a suspension, so an expired lease would seem valid, and old data would seem fresh.
    */
   noticePause(): void {
     const pauses = this.#deps.pauses?.check() ?? 0;

@@ -61,7 +61,10 @@ export class ReadTransaction implements Transaction {
     return this.#logMs;
   }
 
-  /** Starts the next transaction. A scan's page may end early after skipping `deletedKeysMax` keys. */
+  /**
+   * Starts the next transaction. To bound its time, a scan may return a short page once it has skipped
+   * `deletedKeysMax` deleted keys.
+   */
   begin(
     home: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -86,7 +89,8 @@ export class ReadTransaction implements Transaction {
     const logMs = this.#logMs;
     const { bank } = this.#data;
     const snapshot = this.#data.snapshot();
-    // The paused command still uses its page buffers, so take them out of the pool.
+    // The command that is pausing still uses its page buffers. Take them out of the pool, so that the next
+    // read does not overwrite them.
     this.buffers.release();
     const resume = (transaction: Transaction): boolean => {
       if (transaction !== this || keyspace !== this.keyspace || bank !== this.#data.bank) return false;
@@ -107,9 +111,9 @@ export class ReadTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
-      // A field of the hash may have expired by the clock but not by the log, so the read will be repeated.
-      // Pretend that the key is missing to end this attempt quickly: a long read would pause and keep a
-      // snapshot open.
+      // A field of this hash may have expired by the clock but not by the log time, so the read must be
+      // repeated. Report the key as missing to end this useless attempt early. Otherwise a long read would go
+      // on, and keep a snapshot open.
       this.metOverdueKey = true;
       return undefined;
     }

@@ -32,15 +32,19 @@ import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
- * The revision at which a group starts to count, at feature level 3. Keys written earlier report it as
- * theirs.
+ * A group's first revision. Revisions exist from feature level 3 on; a key that was written before that
+ * reports this revision.
  */
 export const FIRST_REVISION = 1;
-/** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
+/**
+ * A collection of up to this many pages is deleted page by page, and a larger one with a range tombstone.
+ * Using range tombstones for all would slow down every read.
+ */
 const SINGLE_DELETES_MAX = 128;
 /**
- * An edit of a page in memory counts toward the memtable's size with its length plus this many bytes. The
- * surcharge limits the number of tiny edits that a restart must replay.
+ * An edit of a cached page does not enter the memtable, but its length plus this many bytes is still counted
+ * toward the memtable's size. So even tiny edits lead to a flush, which bounds the log that a restart must
+ * replay.
  */
 const ABSORBED_BYTES = 128;
 
@@ -52,8 +56,9 @@ export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The keyspace shards that may have collections or expiring keys. Overwriting a key there must read the old
-   * value, to delete its pages and its row of the expiry index. Elsewhere, a write can skip that read.
+   * The keyspace shards that may have collections or expiring keys. A write that overwrites a key there must
+   * read the old value, to delete the value's pages and to remove the key from the expiry index. In other
+   * keyspace shards, a write skips that read.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;
@@ -69,7 +74,10 @@ export class GroupData {
   revision = 0;
   /** The latest deadline that any key or field was ever given, or 0 if there was none. */
   latestDeadlineMs = 0;
-  /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
+  /**
+   * The total bytes of the values and pages that edits have rewritten. A short log entry can rewrite a long
+   * value, so the replica uses this count to limit how much it applies in one turn.
+   */
   rewrittenBytes = 0;
   /** Records recent reads of keys, for eviction. All groups of a node share it. */
   reads: RecentReads | undefined;
@@ -79,7 +87,10 @@ export class GroupData {
    */
   onMiss: { missed(): Error } | undefined;
 
-  /** `replicaId` goes into WATCH tokens. No other replica of these shards may ever have the same id. */
+  /**
+   * `replicaId` must be unique among all replicas, past and present, of these shards. It is part of each
+   * WATCH token, so that a replica recognizes the tokens that it has not issued.
+   */
   constructor(shards: ShardRange, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
     this.#shards = shards;
     this.#watched = shardsIn(shards).map(() => new WatchedKeys(replicaId));
@@ -87,7 +98,8 @@ export class GroupData {
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
-    // A group of several shards skips revision 0, whose old log format cannot say which shard a write is for.
+    // At revision 0, a group writes an old log format that cannot say which shard a write is for. So a group
+    // of several shards starts at revision 1.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
 
@@ -109,7 +121,7 @@ export class GroupData {
 
   /**
    * Whether `flotilla import --follow` is writing to the group, and whether other clients may write too. The
-   * import marks all shards alike, so it is enough to check the first.
+   * import stores the same marker key in every shard, so reading the first shard's is enough.
    */
   get importKind(): ImportKind {
     this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
@@ -227,8 +239,9 @@ export class GroupData {
   }
 
   /**
-   * Reads from the engine. `onMiss` makes a command start again once its data is in memory. A read with a
-   * `snapshot` is already partly done and cannot start again, so it waits for the disk instead.
+   * Reads from the engine. If the data is not in memory and `onMiss` is set, this throws, and the command
+   * runs again once the data is loaded. A read with a `snapshot` is partly done and cannot run again, so it
+   * blocks on the disk instead.
    */
   #lookUp(engineKey: Uint8Array, snapshot: Snapshot | undefined): StoredEntry | undefined {
     const engine = this.#buffer.reader();
@@ -238,7 +251,7 @@ export class GroupData {
     return entry;
   }
 
-  /** Whether `apply` may look up a key or a page for the mutation. */
+  /** Whether applying the mutation may read an old value or page, which is then worth prefetching. */
   readsFor(mutation: Mutation): boolean {
     const { kind } = mutation;
     if (kind === "put" || kind === "delete") return this.counters.covers(mutation);
@@ -320,7 +333,10 @@ export class GroupData {
     if (this.reads?.tracks(keyspace)) this.reads.record(shard, keyspace, key, this.revision);
   }
 
-  /** Returns the group's revision at the last read or write of a key. `written` is the key's own revision. */
+  /**
+   * Returns when a key was last read or written, for eviction. The time is expressed as a revision of the
+   * group. `written` is the revision of the key's last write.
+   */
   lastUse(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, written: number): number {
     return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
@@ -403,8 +419,8 @@ export class GroupData {
   }
 
   /**
-   * Deletes every key of the keyspaces from `first` to `last`. WATCH needs no notice of each key, because it
-   * treats a key that has disappeared as changed.
+   * Deletes every key of the keyspaces from `first` to `last`. The keys need not be marked as changed for
+   * WATCH, because EXEC treats a watched key that has disappeared as changed.
    */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
@@ -534,8 +550,8 @@ export class GroupData {
   }
 
   /**
-   * Moves the key's row in the expiry index from the deadline `indexed` to the earliest deadline of the key
-   * and its fields.
+   * Updates the expiry index, which lists a key under the earliest deadline of the key and its fields.
+   * `indexed` is the deadline under which the key is listed so far.
    */
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));

@@ -87,9 +87,11 @@ export class ResidentPages {
   }
 
   /**
-   * Evicts the oldest pages until the cache is within its limit, but gives recently used ones a second
-   * chance. Call it only between log entries, or one entry could evict and reload a page many times, and so
-   * write far more than its size limit allows.
+   * Evicts the oldest pages until the cache is within its limit. A recently used page is kept, and moves to
+   * the back of the queue.
+   *
+   * Call this only between log entries. Otherwise one entry could evict and reload the same page many times,
+   * and each eviction writes the whole page.
    */
   trim(): void {
     if (this.count <= this.#pagesMax) return;
@@ -122,7 +124,8 @@ export class ResidentPages {
   #free(frame: Frame): void {
     this.#frames.delete(hashOfPage(frame.keyspaceShard, frame.id, frame.page));
     frame.entry = undefined;
-    // Keep a few spare frames, because the cache exceeds its limit while an entry is applied, until `trim`.
+    // Keep a few frames beyond the limit for reuse, because applying an entry may need more until `trim`
+    // runs.
     if (this.count + this.#spare.length < this.#pagesMax + SLACK_FRAMES) this.#spare.push(frame);
   }
 }

@@ -11,7 +11,9 @@ const KEYS_MAX = 16_384;
  * the key counts as changed.
  */
 export class WatchedKeys {
-  /** No key of the shard was deleted after this revision. */
+  /**
+   * No key of the shard was deleted after this revision. It serves as the version of a key that is missing.
+   */
   deletedAt = 0;
   /** Distinguishes the tokens of this replica from those of others. */
   readonly #id: string;
@@ -26,7 +28,10 @@ export class WatchedKeys {
     this.#id = id;
   }
 
-  /** Returns a watch token. `exists`: whether the key exists now. */
+  /**
+   * Starts to track a key, and returns the token that EXEC will check. `exists` says whether the key exists
+   * now.
+   */
   watch(engineKey: Uint8Array, exists: boolean): string {
     const name = nameOfBytes(engineKey);
     // Earlier changes of an untracked key are unknown, so treat it as changed just now.

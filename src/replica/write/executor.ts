@@ -88,9 +88,9 @@ export interface EntryBuilder {
   /**
    * Executes a write whose session is in the shard `home`, and returns one of:
    * - A response. Even an error may depend on pending writes, so send it only once the entry is committed.
-   * - `undefined`: the state machine will compute the response.
+   * - `undefined` for `openSession`, whose response is computed when the entry is applied.
    * - `LOCKED`: the write was rolled back. Run it again after locks are released.
-   * - `ON_DISK` (only with `mayMiss`): rolled back too. Run it again after `DiskReads.takeWait` has ended.
+   * - `ON_DISK` (only with `mayMiss`): the write was rolled back. Run it again once its data is loaded.
    * A successful write may also start disk reads, for the rest of its pipeline.
    */
   execute(
@@ -243,8 +243,8 @@ export class Executor implements EntryBuilder {
     try {
       if (takesLocks) return undefined;
       if (!this.#misses(request)) return this.#participant?.read(request, logMs);
-      // The data is on disk. Do not wait for it here: the write queue will run the request again, and wait
-      // then.
+      // The data is on disk. `takeWait` clears the note of the miss, and its result is dropped: the write
+      // queue will run the request again and wait for the disk.
       this.#deps.machine.data.disk!.takeWait();
       return undefined;
     } catch (error) {
@@ -530,8 +530,8 @@ export class Executor implements EntryBuilder {
     if (transaction.onRefusal !== undefined && mayAddData(request)) transaction.expectRoom();
     transaction.scope.allowMisses(true);
     try {
-      // Transactions and batches can read many large values, so their work is limited. The other writes of
-      // the binary protocol use one key.
+      // Limit the CPU time of `transaction` and `batch` requests, which can read many large values. All other
+      // writes of the binary protocol use one key, and need no limit.
       if (request.kind !== "transaction" && request.kind !== "batch")
         return executeWrite(transaction, request);
       return this.#deps.budget.work.measure(() => executeWrite(transaction, request));

@@ -16,7 +16,7 @@ export type GroupWrite = WriteRequest | CrossGroupWrite;
  */
 export type CrossGroupWrite = LockKeys | FinishBatch | CoordinatorWrite;
 
-/** The commands that the coordinator adds to the log of its own group. They all go into one entry. */
+/** The log commands that the coordinator adds to the log of its own group. They all go into one entry. */
 export interface CoordinatorWrite {
   readonly kind: "coordinatorWrite";
   /** The write is refused in any other term. */
@@ -24,7 +24,9 @@ export interface CoordinatorWrite {
   readonly commands: readonly BatchCommand[];
   /** Set only if `commands` includes a `commit`. */
   readonly commit?: {
-    /** The entry gets at least this log time, and the group at least this revision. */
+    /**
+     * Lower bounds for the entry's log time (`timeMs`), and for the group's revision after it (`revision`).
+     */
     readonly timeMs: number;
     readonly revision: number;
     readonly completions: readonly Completion[];
@@ -41,9 +43,10 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
 }
 
 /**
- * Whether a write is exempt from the pauses of `WritePacer`. Opening a session and ending a transaction
- * across groups are, because other requests wait for them. So is a blocking command such as BLPOP: if its
- * client disconnected during the pause, the popped element would be lost.
+ * Whether a write must not be delayed when `WritePacer` slows writes down. These writes are urgent:
+ * - opening a session, or ending a transaction across groups, because other requests wait for it;
+ * - a blocking command such as BLPOP, because its client could disconnect during the delay, and the popped
+ *   element would be lost.
  */
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;

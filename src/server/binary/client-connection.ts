@@ -71,7 +71,10 @@ const TOO_MANY_WATCHES = errorResponse(
   `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
 );
 
-/** `DeferredReads` wraps request numbers around at a mask. With this mask, they never wrap. */
+/**
+ * `DeferredReads.first` expects slot numbers that wrap around at a bit mask. Those of this connection never
+ * wrap, so it passes the largest mask.
+ */
 const SLOT_MASK = 0x7fff_ffff;
 /** The value in `#ids` for a request that was answered. */
 const ANSWERED = -1;
@@ -90,14 +93,17 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   #watching = 0;
   /**
-   * Each request in flight has a _request slot_, which is an index into these arrays and not a hash slot. The
-   * arrays hold the client's id for the request, and the request itself if it may be sent again.
+   * Each request in flight has a _request slot_: an index into the arrays below, unrelated to hash slots.
+   * `#ids` holds the id that the client chose. `#reads` holds the request if it is a read, which is repeated
+   * if its response does not fit into the output.
    */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];
-  /** By request slot: the sample of the request, if the sampler took one. */
+  /** By request slot: the request's record in the activity statistics, which sample only some requests. */
   readonly #samples: (Sample | undefined)[] = [];
-  /** By request slot: the size of a write, and when the `WriteGate` admitted it. */
+  /**
+   * By request slot: a write's size, and when it began to count toward the node's limit on writes in flight.
+   */
   readonly #writeBytes: number[] = [];
   readonly #admittedMs: (number | undefined)[] = [];
   readonly #freeSlots: number[] = [];
@@ -193,8 +199,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   /**
-   * Passes a request to the handler. If the handler throws, it may still reply later. The request slot is
-   * then never reused, because the late reply would answer another request.
+   * Passes a request to the handler. If the handler throws, the client gets an error, but the request slot is
+   * never reused. The handler might still reply to that slot, and would then answer the wrong request.
    */
   #dispatch(request: ClientRequest, slot: number): void {
     const { access, handler, env } = this.#parts;

@@ -43,7 +43,10 @@ export class GroupMap {
     return this.count === 1 ? 0 : this.#groupOfShard[shardOfSlot(slotOf(key), this.#groupOfShard.length)]!;
   }
 
-  /** The group of all `keys`, or `SEVERAL_GROUPS`. A command without keys may use all groups. */
+  /**
+   * Returns the group that holds all `keys`, or `SEVERAL_GROUPS`. A command without keys, such as FLUSHDB,
+   * counts as using every group.
+   */
   groupOfKeys(keys: readonly Uint8Array[]): number {
     if (this.count === 1) return 0;
     if (keys.length === 0) return SEVERAL_GROUPS;

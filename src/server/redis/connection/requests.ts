@@ -17,12 +17,13 @@ import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
 const commands = new Uint8Array(0);
-/** The maximum number of bytes that the encoding adds to a pipeline or to a script. */
+/** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
 const HEADER_BYTES = 256;
 
 /**
- * Builds the call or query that carries commands to one group, or to the coordinator. `withTexts` includes
- * the texts of their scripts, for a leader that lacks one. `cursor` continues a long read.
+ * Builds the call or query that carries commands to one group, or to the coordinator. Scripts are sent as
+ * hashes; set `withTexts` to add their texts if the leader does not know them. `cursor` says where a long
+ * read continues.
  */
 export function callOf(
   { database, protocolVersion }: Client,
@@ -93,7 +94,10 @@ export function replyIn(response: ClientResponse): Uint8Array | string {
   return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
 }
 
-/** Whether a reply is a RESP error. The line feed tells it from a WATCH token that begins with "-". */
+/**
+ * Whether a reply is a RESP error, `-...\r\n`. A WATCH token may also begin with "-", but does not end with a
+ * line feed.
+ */
 export function isError(reply: Uint8Array): boolean {
   return reply[0] === 0x2d && reply.at(-1) === 0x0a;
 }
@@ -118,8 +122,9 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // After READONLY, reads may use this node's possibly stale replica. Scans and counts may not, because this
-  // node may lack some shards. Nor may a client with CLIENT TRACKING, which would cache the stale value.
+  // After READONLY, reads may use this node's replica, which can be stale. There are two exceptions. Scans
+  // and counts need shards that this node may lack. A client with CLIENT TRACKING would cache the stale
+  // value.
   if (
     readsStale &&
     client.tracker === undefined &&
