@@ -29,9 +29,9 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 }
 
 /**
- * The coordinator adds no more steps to a batch once the batch's estimated size in the log reaches this many
- * bytes. Further steps would lock keys, but not fit into the log record. Pipelines that are sent to the
- * coordinator have the same limit.
+ * The coordinator stops adding steps to a batch once the batch's log record would have about this many bytes.
+ * More steps would lock their keys in vain, because their writes would not fit into the record. The same
+ * limit applies to a pipeline that is sent to the coordinator.
  */
 export const BATCH_WEIGHT_MAX = 512 * 1024;
 const KEY_WEIGHT = 80;

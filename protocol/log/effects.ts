@@ -44,7 +44,7 @@ export function encodeEffects(writer: ByteWriter, { revision, completion, mutati
   writer.endArray();
 }
 
-/** Byte strings may be views of the reader's buffer. Throws `ProtocolError`. */
+/** Keys and values in the result may point into the reader's buffer. Throws `ProtocolError` for bad input. */
 export function decodeEffects(reader: CborReader): Effects {
   if (reader.arrayHeader() !== -1) reader.refuse("effects in an array of definite length");
   const revision = reader.uint();

@@ -116,8 +116,9 @@ export class Coordinator {
   }
 
   /**
-   * Queues a request. A group with a full disk cannot log locks. So a read falls back to running without
-   * locks if this node's disk is full, or if it fails with BLOCKED while a participant's disk is full.
+   * Queues a request. Locks are written to the log, so a group with a full disk cannot grant them. A read
+   * therefore runs without locks in two cases: this node's disk is full, or the read has failed with BLOCKED
+   * while a participant's disk is full.
    */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
@@ -134,8 +135,9 @@ export class Coordinator {
   }
 
   /**
-   * Whether the request is a read that can run without locks. A blocking read such as XREAD BLOCK cannot,
-   * because its waiting client is registered with the groups by the request that releases the locks.
+   * Whether the request is a read that can run without locks. A blocking read such as XREAD BLOCK cannot: the
+   * groups learn of its waiting client from the request that releases the locks, so without locks they would
+   * never wake the client.
    */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
     return (
@@ -152,9 +154,10 @@ export class Coordinator {
   }
 
   /**
-   * Returns this node's replica of shard 0 if it is the leader. Also ends the current generation if the term
-   * or the epoch has changed. A new epoch means that a group was recovered, possibly with stale locks, and
-   * starting a new generation releases them.
+   * Returns this node's replica of shard 0 if that replica is the leader.
+   *
+   * Also ends the current generation if the term or the epoch has changed. The epoch matters because a
+   * recovered group may hold stale locks, which only the start of a new generation releases.
    */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);

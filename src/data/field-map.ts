@@ -34,7 +34,7 @@ const LINEAR_SEARCHES_MAX = 4;
 export class FieldMap {
   readonly collection: Collection;
   #searches = 0;
-  /** For a compact map, the hash of the field at each rank. Computed on first use. */
+  /** For a compact map, the hashes of the fields in their stored order, which speed up repeated searches. */
   #hashes: number[] | undefined;
 
   constructor(collection: Collection) {

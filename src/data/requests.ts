@@ -57,7 +57,10 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
   }
 }
 
-/** Whether the write needs free space in its keyspace. The keys of the client library's locks do not. */
+/**
+ * Whether the write may add data, and so must be refused in a full keyspace. A transaction that puts only the
+ * keys of the client library's locks does not count, so that clients can still take locks.
+ */
 export function mayAddData(request: DataWrite): boolean {
   if (request.kind === "batch") return true;
   if (request.kind === "transaction")

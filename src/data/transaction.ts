@@ -34,8 +34,8 @@ export interface Transaction extends PageStore {
   /** The wall-clock time of the same moment as `nowMs`. Clients give and get deadlines in wall-clock time. */
   readonly wallMs: number;
   /**
-   * A hash field has expired if its deadline is at most this log time. In a read it may be before `nowMs`,
-   * because fields expire by the time of the last applied entry, not by the clock.
+   * A hash field has expired if its deadline is at most `expiredMs`. In a read, this is the time of the last
+   * applied entry, which may be earlier than `nowMs`.
    */
   readonly expiredMs: number;
 
@@ -87,11 +87,14 @@ export interface Transaction extends PageStore {
    * the next call of any method. Available only in a read-write transaction.
    */
   importMark(shard: ShardId): Uint8Array | undefined;
-  /** Stores an import's position. `undefined` deletes it, and so does `clear` in the default keyspace. */
+  /**
+   * Stores an import's position in a shard, or deletes the position if `value` is `undefined`. Clearing the
+   * shard in the default keyspace also deletes it.
+   */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
   /**
-   * While `isOn` is set, no key counts as expired, because `nowMs` is set back to before all deadlines.
-   * Imports use this. `wallMs` does not change.
+   * Makes expired keys visible to an import: while `isOn` is set, `nowMs` is earlier than every deadline.
+   * `wallMs` does not change.
    */
   ignoreDeadlines(isOn: boolean): void;
 
@@ -117,9 +120,10 @@ export interface Transaction extends PageStore {
     event: string,
   ): void;
   /**
-   * Applies `splices` to the metadata of a collection that the command has opened. `editedBytes` counts
-   * toward the limit on the total size of edited values. Pass the metadata's size for the transaction's first
-   * edit of the key, and 0 for later edits.
+   * Applies `splices` to the metadata of a collection that the command has opened.
+   *
+   * The total size of the values that a step edits is limited, and `editedBytes` is added to that total. To
+   * count each key once, pass the metadata's size for the key's first edit, and 0 for later edits.
    */
   editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
@@ -150,8 +154,10 @@ export interface Transaction extends PageStore {
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
   /**
-   * Adds a reply's size to the size of the step, because the log stores replies too, and throws if the step
-   * is too large. Must be called after each step. A negative size offsets bytes that would count twice.
+   * Counts a step's reply toward the step's size limit, because the log stores replies too. Must be called
+   * after each step. Throws if the step is too large.
+   *
+   * LMOVE passes a negative size, so that an element that it both writes and returns counts only once.
    */
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far fill a log record. If so, the pipeline must end. */
@@ -185,17 +191,18 @@ export interface PageStore {
   /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**
-   * Reads a page, which is borrowed until the next call of any method. `revision` must be at least that of
-   * the page's last write. If that revision is applied, the read need not search the leader's unapplied
-   * writes.
+   * Reads a page, which is borrowed until the next call of any method.
+   *
+   * `revision` must be at least the revision of the page's last write. It allows a shortcut: if that revision
+   * is applied already, the leader need not look for the page among its unapplied writes.
    */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
   deletePage(shard: ShardId, id: number, page: number): void;
   /**
-   * Copies all pages of a collection, and returns the id of the copy. The log holds no pages: each replica
-   * copies its own.
+   * Copies all pages of a collection, and returns the id of the copy. Only the instruction to copy is logged,
+   * and each replica copies the pages from its own data.
    */
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number;
 }
@@ -203,9 +210,10 @@ export interface PageStore {
 /**
  * The shards that the current step of a transaction may use: normally all shards of the group.
  *
- * A step that spans shards would need the coordinator after a split, and so become slower. In a cluster with
- * one group, such a step therefore turns off automatic splits (it pins the group). Below feature level 4
- * there is no coordinator, and a cluster with several groups refuses the step.
+ * A step with keys in several shards would need the slower coordinator if a split separated those shards. So
+ * in a cluster with one group, such a step turns off automatic splits (it pins the group).
+ *
+ * Below feature level 4 there is no coordinator, so a cluster with several groups refuses such a step.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
@@ -213,17 +221,16 @@ export interface ShardScope {
   shardOf(key: Uint8Array): ShardId;
   holds(shard: ShardId): boolean;
   readonly holdsAll: boolean;
-  /** False at the coordinator, whose shards may be in different groups. `copyPages` needs a single group. */
+  /** Whether all shards in scope belong to one group, as `copyPages` requires. False at the coordinator. */
   readonly isOneGroup: boolean;
   /**
-   * Declares the shard of the next step. If the step uses another shard too, it counts as spanning shards.
-   * Pass `undefined` for a command such as MSET, which can be sent to each group separately and so never
-   * counts.
+   * Declares the shard of the next step. If the step also uses another shard, it spans shards, which may pin
+   * the group. Pass `undefined` to exempt a command such as MSET, which can be divided among groups.
    */
   confine(shard: ShardId | undefined): void;
   /**
-   * Call it before a step accesses `shard`, which it returns. Throws `DataError` (CROSS_SHARD) if the shard
-   * is out of scope, for example because another group serves it.
+   * Must be called before a step accesses `shard`. Returns `shard`, or throws `DataError` (CROSS_SHARD) if
+   * the step may not use it, for example because another group serves it.
    */
   use(shard: ShardId): ShardId;
   /**
@@ -234,11 +241,11 @@ export interface ShardScope {
   /** Throws `DataError` (BLOCKED) if a transaction across groups has locked the key. */
   expectUnlocked(shard: ShardId, key: Uint8Array): void;
 
-  /** Whether a step of this transaction can meet a lock or a key of another group. */
+  /** Whether a step may have to be rolled back because a key is locked or belongs to another group. */
   readonly mayMeetObstacle: boolean;
   /** Whether a lookup may throw instead of waiting for the disk. The request then runs again later. */
   readonly mayMiss: boolean;
-  /** Whether any lookup on this node has recently missed the operating system's page cache. */
+  /** Whether lookups on this node have recently had to read from the disk, so that prefetching pays off. */
   readonly isCold: boolean;
   /**
    * The number of lookups in the current step that needed data from the disk. Each of these misses has thrown
@@ -261,8 +268,9 @@ export interface ShardScope {
 
 export interface ReadSnapshot {
   /**
-   * Makes the transaction's `get` and `getPage` read from this snapshot. Returns `false` if the transaction
-   * reads another replica or keyspace, or if the shard's data was replaced as a whole (it changed banks).
+   * Makes the transaction's `get` and `getPage` read from this snapshot. Returns `false` if that is
+   * impossible: the transaction belongs to another replica or keyspace, or all data of the shard has been
+   * replaced since the snapshot was taken.
    */
   resume(transaction: Transaction): boolean;
   release(): void;

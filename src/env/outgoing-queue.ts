@@ -1,7 +1,8 @@
 import { giveBuffer, LARGE_BUFFER_BYTES, takeBuffer } from "../lib/large-buffers.ts";
 
 /**
- * The maximum size of a buffer in the queue. The minimum is `LARGE_BUFFER_BYTES`, so small writes share one.
+ * The maximum size of a buffer in the queue. Buffers have at least `LARGE_BUFFER_BYTES`, so that many small
+ * writes fit into one.
  */
 const CHUNK_BYTES_MAX = 512 * 1024;
 

@@ -8,7 +8,10 @@ export interface HeldInput {
 
 /** A chunk of input counts as large from this size on. Smaller chunks never pause their connection. */
 const LARGE_BYTES = 64 * 1024;
-/** Paused connections resume one at a time, at this interval. It suffices to handle 512 KiB of input. */
+/**
+ * Paused connections resume one at a time, at this interval. The interval is long enough for the node to
+ * process 512 KiB of a connection's input.
+ */
 const RELEASE_MS = 1;
 
 /**

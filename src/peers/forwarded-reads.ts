@@ -5,7 +5,7 @@ import type { Clock } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
 import { LONG_BYTES } from "./long-messages.ts";
 
-/** Executes a read. May be called more than once for the same request. */
+/** Executes a read. It is called again if the value did not fit into the connection's output. */
 type Execute = (sink: ReplySink) => void;
 
 interface DeferredRead {
@@ -58,7 +58,10 @@ export class ForwardedReads {
     });
   }
 
-  /** Executes the postponed reads again, as far as the output has room. Must not be called during a reply. */
+  /**
+   * Repeats the deferred reads, oldest first, while the output has room for their values. Must not be called
+   * from within a sink's `reply`.
+   */
   resume(): void {
     while (this.#deferred.length > 0 && this.#hasRoom) {
       const { bytes, execute } = this.#deferred.shift()!;

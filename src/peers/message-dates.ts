@@ -41,7 +41,10 @@ export class MessageDates {
     this.#number = env.random.below(NUMBERS - 1);
   }
 
-  /** Returns the header for an outgoing frame: this node's frame number, and the last one from the peer. */
+  /**
+   * Returns the header for an outgoing frame: this node's frame number, and the last number received from the
+   * peer.
+   */
   header(): number {
     const nowMs = this.#clock.nowMs();
     if (nowMs >= this.#usedMs + RESOLUTION_MS) {
@@ -54,12 +57,12 @@ export class MessageDates {
   }
 
   /**
-   * Takes the header of a received frame, and returns the earliest time at which the peer can have sent it.
-   * That is when this node first sent the number that the header echoes, or `-Infinity` if it has no record
-   * of that.
+   * Returns the earliest time at which the peer can have sent the frame with this header. The header echoes
+   * one of this node's frame numbers, so the frame is no older than the first use of that number. Returns
+   * `-Infinity` if this node does not remember the number.
    */
   received(header: number): number {
-    // A node of an earlier version sends no numbers.
+    // A node of an earlier version sends no numbers, so assume that its frame was sent just now.
     if (header === 0) return this.#clock.nowMs();
     this.#heard = Math.floor(header / NUMBERS);
     this.#noticePause();

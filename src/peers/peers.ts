@@ -137,7 +137,8 @@ class PeerSet implements Peers {
   }
 
   send(group: GroupId, message: GroupMessage): void {
-    // A group may know a member whose address this node does not know yet, or not any more.
+    // Drop the message if this node does not know the receiver's address, as when the receiver has just
+    // joined or left the cluster.
     const peer = this.#outgoing.get(message.to);
     if (peer === undefined) this.#droppedByClosed++;
     else peer.send(group, message);
@@ -216,9 +217,9 @@ class PeerSet implements Peers {
       left: (incoming, node) => {
         if (this.#incoming.get(node) !== incoming) return;
         this.#incoming.delete(node);
-        // If the peer was a leader, losing the outgoing connection started an election. Its last messages may
-        // have arrived later on this incoming connection, and cancelled that election. So report the loss
-        // again.
+        // Report the loss of the peer a second time. The first report, when the outgoing connection broke,
+        // started elections in the groups that the peer led. But late messages on this incoming connection
+        // may have made the peer seem alive, and cancelled those elections.
         if (hasLateMessages && this.#isStarted && !this.isConnected(node))
           this.#deps.listener.disconnected(node);
       },

@@ -22,7 +22,10 @@ import type { MembershipRefusal, RaftConfig, SnapshotRequest } from "./types.ts"
 
 const NO_DATA = new Uint8Array(0);
 
-/** Voters of which the leader needs a majority. `values` is a reusable array with one number per voter. */
+/**
+ * The voters of one configuration. `values` is scratch space, with one number per voter, for computing the
+ * index or read round that a majority has reached.
+ */
 interface VoterSet {
   readonly includesSelf: boolean;
   readonly followers: readonly Progress[];
@@ -61,8 +64,8 @@ export class Leadership {
   #transfer: { readonly to: Progress; readonly since: number; sent: boolean } | undefined;
   #snapshots: SnapshotRequest[] = [];
   /**
-   * The log's last index, sampled once per election timeout. A follower counts as caught up if it has reached
-   * the older of the two samples.
+   * Two samples of the log's last index, taken one election timeout apart. A follower counts as caught up
+   * once it has reached the older sample, since under load it may never reach the very end of the log.
    */
   #newerLogEnd: LogIndex;
   #olderLogEnd: LogIndex;
@@ -143,7 +146,6 @@ export class Leadership {
     }
   }
 
-  /** Appends one entry of commands, and returns its index. */
   propose(data: Uint8Array): LogIndex {
     return this.#log.append(this.#term, "commands", data);
   }
@@ -283,7 +285,6 @@ export class Leadership {
     this.#find(node)?.forget();
   }
 
-  /** Records that `node` has installed a snapshot up to `index`. */
   onSnapshotDone(node: NodeId, index: LogIndex): void {
     this.#find(node)?.gotSnapshot(index);
   }
@@ -293,9 +294,9 @@ export class Leadership {
   }
 
   /**
-   * Registers a read that arrives at `now`, and returns its round: the reads that one set of heartbeats
-   * confirms. The read must wait for a majority's replies, because a newer leader may have committed writes
-   * unknown to this node (thesis §6.4). With `byLease` and a valid lease, it need not wait.
+   * Registers a read that arrives at `now`, and returns the number of the round of heartbeats that will
+   * confirm it. The read must wait until a majority has answered that round, because a newer leader may have
+   * committed writes unknown to this node (thesis §6.4). With `byLease` and a valid lease, it need not wait.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
@@ -339,15 +340,15 @@ export class Leadership {
     const first = this.#log.commit < this.#termStart;
     this.#log.commitTo(logIndex(reached));
     for (const follower of this.#followers) follower.committed(this.#log.commit);
-    // Reads wait for the first commit of the term, so grant them now.
+    // A leader serves no reads before its first commit of the term. Release the reads that waited for it.
     if (first) this.#grantReads();
     this.#leaveJoint();
   }
 
   /**
-   * Completes a membership change by dropping the old voters, once the joint configuration is committed. From
-   * then on, no leader can be elected without a majority of the new voters (thesis §4.3). A new leader first
-   * waits until it has committed an entry of its own term.
+   * Completes a membership change by dropping the old voters. It waits until both the joint configuration and
+   * an entry of this term are committed. From then on, no leader can be elected without a majority of the new
+   * voters (thesis §4.3).
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
@@ -430,8 +431,8 @@ export class Leadership {
   }
 
   #sendTimeoutNow(to: Progress, outbox: Outbox): void {
-    // Give up the lease. `timeoutNow` starts an election in which the voters ignore their promise to this
-    // leader, and the message may arrive at any later time.
+    // The lease relies on the voters' promise not to elect another leader for a while. `timeoutNow` overrides
+    // that promise, and may arrive arbitrarily late, so give up the lease.
     this.#lease.giveUp();
     outbox.now({ kind: "timeoutNow", from: this.#config.id, to: to.node, term: this.#term });
   }
@@ -516,7 +517,7 @@ export class Leadership {
     if (!this.#mustWaitForSync()) this.#sendHeartbeats(outbox);
   }
 
-  /** Sends the last heartbeats before the group quiesces. Their receivers stop waiting for the next one. */
+  /** Sends the last heartbeats before the group goes idle. They tell the followers to expect no more. */
   sendQuiesce(outbox: Outbox): void {
     this.#sendHeartbeats(outbox, true);
   }
@@ -544,8 +545,8 @@ export class Leadership {
         term: this.#term,
         commit,
         readRound,
-        // A learner that has not been responding may lack entries, so do not tell it to go idle. If it is
-        // back, it then answers this heartbeat, which wakes the leader.
+        // Do not tell an unresponsive learner to go idle, because it may lack entries. If it has come back,
+        // it will answer this ordinary heartbeat, and the answer wakes the leader.
         quiesce: quiesce && !this.#isSilentLearner(follower),
       });
     }

@@ -1,8 +1,11 @@
 /** The timeout is extended after this many late messages. A single brief outage causes only one or two. */
 const LATE_MIN = 3;
 /**
- * In election timeouts: the longest silence that counts as a late message rather than an outage (`LATE_MAX`),
- * the window in which late messages are counted (`SPAN`), and how long an extension lasts (`HOLD`).
+ * These three are measured in election timeouts:
+ *
+ * - `LATE_MAX`: a longer silence counts as an outage, not as a late message.
+ * - `SPAN`: the period within which late messages are counted.
+ * - `HOLD`: how long the timeout stays extended.
  */
 const LATE_MAX = 1.4;
 const SPAN = 6;
@@ -59,8 +62,8 @@ export class Patience {
     // Ignore a short silence, which is normal. Also ignore a very long one: it comes from a partition or a
     // dead node, where a longer timeout would only delay the next election.
     if (2 * gap <= timeout || gap > LATE_MAX * timeout) return;
-    // Count at most one late message per election timeout, because several nodes are heard again at once when
-    // a partition ends.
+    // Count at most one late message per election timeout. Otherwise the end of one partition, when several
+    // nodes are heard again at once, would count several times.
     const last = this.#late.at(-1);
     if (last !== undefined && this.#now - last.at < timeout) return;
     this.#late.push({ at: this.#now, gap });

@@ -20,7 +20,7 @@ export class MemberChanges {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
   readonly #termOf: (index: LogIndex) => Term | undefined;
-  /** The number of ticks for which this leader has tried to transfer leadership before it loses its vote. */
+  /** How long this leader, which is about to stop being a voter, has tried to transfer leadership. */
   #yieldingTicks = 0;
 
   constructor(deps: Dependencies, core: RaftCore, termOf: (index: LogIndex) => Term | undefined) {
@@ -44,7 +44,7 @@ export class MemberChanges {
     if (isReached && !isJoint(members)) return false;
     // A membership change needs responses from the members, and a quiescent group exchanges no messages.
     this.#core.wake();
-    // The core leaves a joint configuration by itself (Raft §6).
+    // A change is under way, and Raft completes it by itself (Raft §6), so only wait.
     if (isJoint(members)) return true;
     const next = stepTowards(members, desired, (node) => this.#mayVote(node));
     if (next === undefined || this.#yieldsTo(next.voters, declining)) return true;
@@ -54,8 +54,8 @@ export class MemberChanges {
   }
 
   /**
-   * On a leader, returns the members if no membership change is in progress or unapplied. The cluster deletes
-   * the group's replicas on all other nodes, so the result must never be a change that could be undone.
+   * On a leader, returns the group's members once the last membership change is complete and applied. The
+   * result must be final, because the cluster deletes the group's replicas on all nodes that it omits.
    */
   committed(appliedIndex: LogIndex): CommittedMembers | undefined {
     const { role, term, commitIndex, membership } = this.#core;
@@ -67,9 +67,10 @@ export class MemberChanges {
   }
 
   /**
-   * Whether this node is removed for good, given a report of committed members that exclude it. This
-   * replica's log may hold a later change that adds the node again. Then the removal is final only if that
-   * change can never commit, because it is uncommitted and from an older term than the report.
+   * Given committed members that exclude this node, returns whether the node is removed for good.
+   *
+   * This replica's log may hold a later membership change, which could add the node again. Such a change is
+   * ignored only if it can never commit: it is uncommitted, and its term is older than `term`.
    */
   isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
     const { index } = this.#core.membership;
@@ -94,7 +95,7 @@ export class MemberChanges {
     return true;
   }
 
-  /** Whether a node has everything that a voter needs, leaderless keyspaces included. */
+  /** Whether a node may be a voter. A learner must have both the log and the data of leaderless keyspaces. */
   #mayVote(node: NodeId): boolean {
     const isNew = this.#core.membership.configuration.learners.includes(node);
     return this.#core.mayVote(node) && (!isNew || this.#deps.hasLeaderlessData(node));

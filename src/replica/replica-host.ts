@@ -55,8 +55,8 @@ export interface HostTimings extends LogFlusherOptions {
   /** At shutdown, handing over leadership may take this long. */
   readonly handoverMs: number;
   /**
-   * The preferred leader of a new group campaigns once a majority of the group has been connected for this
-   * long.
+   * In a new group, the node that is meant to lead starts an election once it has been connected to a
+   * majority for this long.
    */
   readonly settleMs: number;
 }
@@ -76,7 +76,7 @@ export interface HostDependencies {
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
-  /** Called while long work blocks the event loop, each time that `keepAlive` has sent heartbeats. */
+  /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
   readonly onKeepAlive?: () => void;
   readonly engine: Engine;
   readonly buffer: ApplyBuffer;
@@ -84,8 +84,8 @@ export interface HostDependencies {
   readonly seals: SealTracker;
   readonly stats: RequestStats;
   /**
-   * The log keeps entries for watchers and for members that lag, up to this size. If the log is larger, a
-   * member that lags gets a snapshot instead.
+   * The log keeps applied entries for watchers and for followers that lag, but only up to this size. A
+   * follower that needs older entries gets a snapshot instead.
    */
   readonly logBytesMax: number;
   /** How long the log keeps applied entries for watchers. */
@@ -115,7 +115,7 @@ const WAKE_AT_SILENCE = 0.25;
 const HANDOVER_RETRY_MS = 200;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
-  /** Limits the time that Redis commands take in a turn. Writes and reads each get a full budget. */
+  /** Limits the time that Redis commands take in a turn. It is renewed between the writes and the reads. */
   readonly budget: TurnBudget;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
@@ -171,7 +171,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer = new WritePacer({
       clock: env.clock,
       engine,
-      // If the disk is full, writes must get an error instead of waiting.
+      // Hold writes back while the disk is behind, but not if it is full: they must then fail, not wait.
       mustStop: () => this.#isOverwhelmed && this.readOnlyReason === undefined,
       timer: (delayMs, callback) => this.#timer(delayMs, callback),
       resume: () => {
@@ -217,20 +217,21 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
-    // A replica sends no votes until a flush has made its new log durable. The next flush may begin before
-    // the replica's first turn, so tell the flusher now to notify this replica.
+    // A new replica sends no votes until it hears that a flush has made its log durable. Register it with the
+    // flusher now, because that flush may begin before the replica's first turn.
     this.#flusher.advanced(replica);
-    // The engine drops expired keys by one time for all groups. Set that time back if this replica's log time
-    // is earlier, or the engine would drop keys that have not expired in this group.
+    // The engine has one clock for dropping the expired keys of all groups. If this replica's log time is
+    // behind that clock, set the clock back, or the engine would drop keys that are still alive in this
+    // group.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
     this.wake(replica);
   }
 
   /**
-   * Whether a new replica may take these shards: no other replica here has one of them, and no removed
-   * replica's data is left in them. A replica that is installing a snapshot keeps its old shards until that
-   * is durable.
+   * Whether a new replica may take these shards. They must not belong to another replica here, nor still hold
+   * the data of a removed one. A replica that is installing a snapshot counts as holding its old shards until
+   * the snapshot is durable.
    */
   canTake(shards: ShardRange): boolean {
     for (let shard: number = shards.first; shard < shards.end; shard++) {
@@ -246,8 +247,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   remove(replica: Replica): void {
     replica.close();
-    // Write the resident pages back now. A later seal would otherwise write them after the replica's data was
-    // deleted.
+    // Write the pages that were edited in memory to the engine now. If that happened after the replica's data
+    // is deleted, those pages would be left behind.
     this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
@@ -456,8 +457,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (this.#stopped) return;
     const { buffer, engine, network, env } = this.#deps;
     const advanced = this.#awake;
-    // Group commit: while the log is being synced, new writes stay queued, and later go into one entry
-    // together. They could not be acknowledged before the next sync anyway.
+    // Group commit: while the log is being synced, new writes stay queued, and later share one entry. That
+    // costs them no time, because they would have to wait for the next sync anyway.
     const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
@@ -480,15 +481,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();
     advanced.clear();
-    // Seal only here, where the memtable matches every group's applied index. A restart replays from that
-    // index.
+    // Seal the memtable only here, where it holds exactly the entries up to each group's applied index. A
+    // restart replays the log from that index, so it then neither skips nor repeats a write.
     engine.sealIfFull(buffer.heldBytes);
     this.pacer.update();
   }
 
   /**
-   * Starts a new time budget for commands. The time spent on commands is discounted from sync latencies and
-   * from the silence of peers, because the node could not notice any events during it.
+   * Starts a new time budget for commands, and records the time that the last one used. The node notices no
+   * events while it runs commands, so that time must not count as a slow disk or as a silent peer.
    */
   #renewBudget(): void {
     const spentMs = this.budget.renew();
@@ -564,7 +565,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer.update();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
-      // Queued writes may be waiting for `isTimeSettled`, which has to be polled.
+      // Writes stay queued until `isTimeSettled` returns `true`. No event signals that, so retry every tick.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
@@ -626,7 +627,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // Compacting a log adds a note to the log store. On an idle node, nothing else would flush that note.
+    // Compacting a group's log writes a marker to the log store. Flush it, since an idle node has no other
+    // write that would.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);

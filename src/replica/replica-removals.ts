@@ -13,20 +13,20 @@ export interface RemovalDependencies {
 
 /**
  * Removes replicas from this node. A crash at any point must not leave half a replica, or forget the votes
- * that it has given.
+ * that the replica has given.
  *
- *  1. The log store notes that the replica is dropped, with its term, its vote and its last log position.
- *  2. Once that is durable, its data is deleted from the engine.
- *  3. Once that is durable, the log store notes that the data is cleared. The group may have a new replica
- *     here.
+ * 1. The log store records that the replica is dropped, with its term, its vote and its last log position.
+ * 2. Once that record is durable, the replica's data is deleted from the engine.
+ * 3. Once the deletion is durable, the log store records it too. The group may then get a new replica here.
  *
- * A node that finds only the first note at its start continues with step 2.
+ * A node that restarts between steps 1 and 3 continues with step 2.
  */
 export class ReplicaRemovals {
   readonly #deps: RemovalDependencies;
   readonly #inProgress = new Map<GroupId, ShardRange>();
   /**
-   * The groups whose removal is not durable yet: it waits for the log's next flush, or is in the running one.
+   * The groups whose removal waits for the log's next flush (`#noted`), or for the flush that is running
+   * (`#flushing`).
    */
   #noted: GroupId[] = [];
   #flushing: GroupId[] = [];
@@ -50,7 +50,7 @@ export class ReplicaRemovals {
 
   /** After a restart, deletes the data of a replica that the log store has already recorded as dropped. */
   resume(group: GroupId): void {
-    // Without a `GroupMeta`, the engine holds no data of the group.
+    // If the group's metadata is missing, its data is gone too, so a range of just its first shard will do.
     const meta = readMeta(this.#deps.engine, group);
     this.#inProgress.set(
       group,
@@ -59,16 +59,13 @@ export class ReplicaRemovals {
     this.#clear([group]);
   }
 
-  /** To be called when the log store begins a flush, which includes all drops so far. */
+  /** Call it when a flush of the log begins. That flush will make all removals begun so far durable. */
   flushStarted(): void {
     this.#flushing = this.#noted;
     this.#noted = [];
   }
 
-  /**
-   * To be called when the log store's flush has ended. Deletes the data of the groups whose drops are now
-   * durable.
-   */
+  /** Call it when the flush has ended. Deletes the data of the replicas whose removal it made durable. */
   flushEnded(): void {
     const groups = this.#flushing;
     this.#flushing = [];

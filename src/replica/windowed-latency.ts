@@ -11,8 +11,8 @@ interface Window {
 }
 
 /**
- * Latencies of the last minute or less, in two alternating histograms. The histograms of `node:perf_hooks`
- * are not used, because each sample would cost a native call.
+ * Percentiles of recent latencies, over the current time window and the previous one. The histograms of
+ * `node:perf_hooks` are not used, because each sample would cost a native call.
  */
 export class WindowedLatency {
   /** All latencies since the start. */
@@ -28,7 +28,7 @@ export class WindowedLatency {
     this.total.record(microseconds);
   }
 
-  /** Begins a new window. Figures cover it and the one before it. */
+  /** Begins a new time window. `status` covers only the new window and the one before it. */
   rotate(): void {
     this.#previous = this.#current;
     this.#current = emptyWindow();

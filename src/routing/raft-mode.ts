@@ -127,7 +127,8 @@ export class RaftMode implements Mode {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
     const { host, features } = this.#deps;
     if (leadsAlone(host.replicaOf(shard))) return false;
-    // Below feature level 3, leaders reject a write that has a session and returns the key's old value.
+    // Below feature level 3, a write that returns the key's old value must go without a session, because
+    // leaders reject that combination.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
 

@@ -71,7 +71,7 @@ export interface RouterDependencies {
    */
   readonly groups: () => readonly ShardRange[];
   readonly clock: Pick<Clock, "nowMs" | "timer">;
-  /** How long a request that may be forwarded waits for a keyspace that this node has not heard of. */
+  /** How long a request waits for this node to learn of its keyspace, which may have just been created. */
   readonly newKeyspaceWaitMs: number;
   readonly forwarder: Forwarder;
   readonly coordinator: CoordinatorRouter;
@@ -117,8 +117,8 @@ const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientRespon
   );
 
 /**
- * Whether the request's session would have to store the key's old value. Replicas of earlier versions may be
- * unable to store it.
+ * Whether the request returns the key's old value and has a session, which would have to store that value for
+ * retries. Replicas of earlier versions may be unable to store it.
  */
 function remembersOldValue(request: ClientRequest): boolean {
   const { kind } = request;
@@ -185,17 +185,17 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Executes a request that another node has forwarded. The sender may know of a new feature level or
-   * keyspace before this node does. So the level is not checked, and the request waits for an unknown
-   * keyspace. Refusing it instead could let the sender's later requests overtake it.
+   * Executes a request that another node has forwarded. That node may learn of a new feature level or
+   * keyspace before this node does. So the feature level is not checked, and a request for an unknown
+   * keyspace waits: if it were refused and retried, later requests could overtake it.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
   }
 
   /**
-   * Checks the request's keyspace. With `mayWait`, a request waits for a keyspace that this node does not
-   * know yet.
+   * Executes the request, unless its keyspace is unknown or unusable. If `mayWait` is set and this node has
+   * not heard of the keyspace yet, the request waits instead of failing.
    */
   #admit(
     request: ClientRequest,
@@ -333,8 +333,8 @@ export class Router implements RequestHandler {
     const { keyspace, entries } = request;
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
-    // The leader checks that the keys are in one group. This node cannot: the batch may be a retry that was
-    // executed before a split separated its keys, and must then get its stored response.
+    // Leave it to the leader to check that all keys are in one group. The batch may be a retry of one that
+    // ran before a split separated its keys. It must then get its stored response, which only the leader has.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
@@ -356,8 +356,8 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Looks for the snapshot on this node first, since a node may hold a snapshot without leading the group.
-   * Otherwise the scan goes to the leader, where a forwarded `openSnapshot` has created the snapshot.
+   * Scans a snapshot, which exists only on the node that opened it. That may be this node, even if it is not
+   * the leader, so look here first. If the snapshot is not here, forward the scan to the leader.
    */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
     const { forwarder, snapshots } = this.#deps;

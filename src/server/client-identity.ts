@@ -22,7 +22,10 @@ export class ClientIdentity {
   /** When the client must have authenticated, on the monotonic clock. */
   #deadlineMs = Number.POSITIVE_INFINITY;
 
-  /** `isCommand` is `true` for a Redis connection, which checks permissions by command, not by request. */
+  /**
+   * Pass `true` as `isCommand` for a Redis connection. Its permissions are checked once per Redis command, so
+   * the command's requests are marked as already allowed.
+   */
   constructor(
     access: Access,
     connection: Pick<Connection, "remote" | "encryption">,

@@ -9,15 +9,15 @@ import { invalid } from "./storage-error.ts";
 /** Length of the batch header: u64 record number, u32 count. The log fills in the record number. */
 export const BATCH_HEADER_BYTES = 12;
 /**
- * Length of an operation's header: u8 kind, u32 key length, u32 value length. For a put, the kind is the kind
- * byte of `attributes.ts`. The attributes precede the value and count in the value length.
+ * Length of an operation's header: u8 kind, u32 key length, u32 value length. A put stores its expiry time
+ * and revision before the value, and counts them in the value length. Its kind byte says which of them are
+ * present (`attributes.ts`).
  */
 export const OPERATION_HEADER_BYTES = 9;
 export const OPERATION_DELETE = KIND_DELETE;
 /** The kind of an operation that deletes a range. Its key is the start, and its value the exclusive end. */
 export const OPERATION_DELETE_RANGE = 3;
 
-/** Limits for keys, values and batches, in bytes. */
 export interface BatchLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -53,7 +53,8 @@ export class EncodedBatch implements WriteBatch {
   #kinds = 0;
 
   /**
-   * `isPlain` is for the embedded store: it makes `put` ignore its `revision` and `isCollection` arguments.
+   * With `isPlain`, `put` stores neither a revision nor the collection flag, whatever its arguments say. The
+   * embedded store uses this option.
    */
   constructor(limits = NO_LIMITS, isPlain = false) {
     this.#limits = limits;
@@ -98,7 +99,10 @@ export class EncodedBatch implements WriteBatch {
     this.#kinds = 0;
   }
 
-  /** Whether the batch can be written to the WAL, whose format has no revisions and no collection flag. */
+  /**
+   * Whether the batch fits the format of the write-ahead log, which cannot store revisions or the collection
+   * flag.
+   */
   get isLoggable(): boolean {
     return !isExtended(this.#kinds);
   }

@@ -66,15 +66,15 @@ const PIPELINE_MS_MAX = 5;
  */
 const COORDINATED_PIPELINE_MS_MAX = 50;
 /**
- * A read inside a write request may have a reply of at most this size, because the log stores the replies of
- * write requests. A read with a longer reply is sent again in its own request.
+ * The log stores all replies of a write request, including those of the reads in its pipeline. To keep the
+ * log small, a read whose reply exceeds this size is sent again in a separate request.
  */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
 /**
- * Ends a pipeline early, so that the sender sends the remaining steps again. The sender sees this error only
- * if no step has run, which happens when a split has moved the keys of the first step.
+ * Ends a pipeline before the current step, so that the client's node sends the remaining steps again. That
+ * node sees the error itself only at the first step, when a split has moved the step's keys.
  */
 const SEND_AGAIN = errorResponse(
   "CROSS_SHARD",
@@ -115,8 +115,9 @@ export class RedisRunner implements CommandRunner {
   #random: Random;
   #lua: LuaHost | undefined;
   /**
-   * The leader's cache of scripts. The client's node has already validated them, and only the cache of that
-   * node decides whether a client gets NOSCRIPT. So SCRIPT FLUSH need not clear the leader's cache.
+   * The scripts that clients' nodes have sent to this leader. They arrive validated, so this cache does not
+   * check them. SCRIPT FLUSH need not clear it, because NOSCRIPT depends only on the cache of the client's
+   * node.
    */
   readonly #scripts = new ScriptCache(() => undefined);
   readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
@@ -148,8 +149,8 @@ export class RedisRunner implements CommandRunner {
         this.#execute(request, pipeline, transaction, work, trial),
       );
     }
-    // A step that was rolled back to run again may have changed Lua variables, so undo those changes. If this
-    // is a trial run that may be discarded, the coordinator decides later whether to undo them.
+    // A rolled-back step may have changed variables of a Lua library, so undo those changes. After a trial
+    // run, leave that to the coordinator, which undoes them only if it discards the run.
     const lua = this.#lua;
     if (lua?.hasTentativeCalls && trial?.isInDoubt()) trial.undoLater(() => lua.endTentativeCalls(true));
     else lua?.endTentativeCalls(trial === undefined);
@@ -226,8 +227,9 @@ export class RedisRunner implements CommandRunner {
     const blocked = pipeline.ticket && this.#block(execution, run, pipeline.ticket);
     const hasFailed = this.#writer.errors > errors;
     const part = request.kind === "query" ? this.#pause(execution, run, hasFailed) : undefined;
-    // `record` tells CLIENT TRACKING which key events this call has caused. A trial run omits it, because the
-    // coordinator logs the writes of several clients in one record.
+    // `record` holds the revision and shards of this call's writes, by which CLIENT TRACKING NOLOOP
+    // recognizes the client's own writes. A trial run omits it, because at the coordinator several clients
+    // share a revision.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
@@ -235,7 +237,10 @@ export class RedisRunner implements CommandRunner {
   readonly #commandOfStep = (step: Step): Command | undefined =>
     isMultiBlock(step) ? undefined : commandOf(this.#node, step);
 
-  /** The Lua host outlives the request, so it gets a wrapper that always uses the current `#random`. */
+  /**
+   * Creates the Lua host, which serves all later requests too. `#random` can change with each request, so the
+   * host gets a wrapper that looks it up at every call.
+   */
   #createLua(work: WorkMeter): LuaHost {
     const random: Random = { below: (bound) => this.#random.below(bound), float: () => this.#random.float() };
     return new LuaHost(work, random, this.#node.scriptLimits);
@@ -307,9 +312,9 @@ export class RedisRunner implements CommandRunner {
     } catch (error) {
       run.abort = this.#node.failureResponse(error);
       execution.abortStep();
-      // The step may fit the higher limits of its own group: a step is sometimes sent to the coordinator only
-      // to stay in order with earlier steps. So return the error to the sender, which can route the step
-      // again.
+      // A step of a single group may be at the coordinator only to stay in order with earlier steps. If it is
+      // too large here, it may still fit the higher limits of its group. So fail the request, which lets the
+      // client's node send the step to that group.
       const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
       if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
       this.#reply.reset();
@@ -357,8 +362,9 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Returns the dependencies for executing the steps. If a step may be rolled back and run again, their calls
-   * to statistics and MONITOR are collected in `#reports`. Most requests avoid that cost.
+   * Returns the dependencies with which the steps are executed. A step that is rolled back and runs again
+   * must not appear twice in statistics and MONITOR. So if that can happen, the returned dependencies collect
+   * these reports in `#reports` instead of making them at once.
    */
   #nodeFor({ pipeline: { steps, isRepeat }, transaction, trial, commands }: PipelineRun): RunnerDependencies {
     const { scope } = transaction;
@@ -369,8 +375,9 @@ export class RedisRunner implements CommandRunner {
       return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
     }
     if ((!scope.mayMeetObstacle && !scope.mayMiss) || !mayReportEarly(steps, commands)) return node;
-    // Called when `#reports` takes too much memory. Returns whether the reports may be made now, which
-    // requires that the step never runs again. To ensure that, its lookups wait for the disk from now on.
+    // Called when `#reports` takes too much memory, to ask whether the reports may be made early. They may
+    // only if the step is certain not to run again. So before it returns `true`, this function makes the
+    // step's further lookups wait for the disk instead of causing a rollback.
     const isFinal = (): boolean => {
       if (scope.misses > 0) this.#reports.length = 0;
       if (scope.mayMeetObstacle || scope.misses > 0) return false;
@@ -404,8 +411,9 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Saves a read that has paused, so that the next request can continue it. Returns which part of the reply
-   * this request carries, or `undefined` if it carries a whole reply or an error.
+   * Saves the state of a long read that has paused, so that the next request can continue it. Such a read
+   * returns its reply in parts. The result says whether this part is the first, and has the cursor for the
+   * next part (0 after the last). It is `undefined` for an undivided reply or an error.
    */
   #pause({ paused, user }: Execution, run: PipelineRun, hasFailed: boolean): Part | undefined {
     const { resumed, heldBytes } = run;

@@ -12,8 +12,8 @@ export interface Choice {
 }
 
 /**
- * Chooses the keys that a leader evicts. Only one eviction is in flight at a time, because the size counters
- * reflect only applied entries. The keyspaces are served round-robin.
+ * Chooses the keys that a leader evicts, from one keyspace after another. It chooses no more keys until the
+ * last eviction is applied, because only then do the size counters show the freed space.
  */
 export class Eviction {
   readonly #limits: GroupLimits;
@@ -23,18 +23,17 @@ export class Eviction {
   #pending:
     | { readonly limited: LimitedKeyspace; readonly index: LogIndex; readonly bytes: number }
     | undefined;
-  /** The keyspaces in which nothing could be evicted since the last tick. */
+  /** The keyspaces in which the last attempt evicted nothing. They are skipped until the next tick. */
   readonly #resting = new Set<LimitedKeyspace>();
   #rounds = 0;
 
-  /** `wake` is called when `next` may have work again. */
+  /** `wake` is called when keys may be ready to evict, for example after a read from the disk. */
   constructor(limits: GroupLimits, disk: DiskReads | undefined, wake: () => void) {
     this.#limits = limits;
     this.#wake = wake;
     this.#work = new PrefetchingWork(disk, wake);
   }
 
-  /** Whether `next` has work. */
   get isDue(): boolean {
     return (
       !this.#limits.isEmpty && this.#pending === undefined && !this.#work.isWaiting && this.#due().length > 0

@@ -13,8 +13,9 @@ const BUCKET_BITS = 20;
 export class RecentReads {
   readonly #limits: () => SizeLimits;
   /**
-   * The low bits of a key's hash select a cell. The cell holds the remaining bits plus one (0 means empty),
-   * and the low 32 bits of the revision. Allocated at the first read.
+   * The two arrays form the cells, and are allocated at the first read. The low bits of a key's hash select a
+   * cell. Its fingerprint is the rest of the hash plus one, so that 0 marks an empty cell. Its revision is
+   * cut to 32 bits.
    */
   #table: { readonly fingerprints: Uint16Array; readonly revisions: Uint32Array } | undefined;
 

@@ -107,8 +107,9 @@ export function visitRecords(reader: RecordReader, isLast: boolean, visit: () =>
 }
 
 /**
- * Whether a crash interrupted the creation of the newest segment, so that nothing in it was acknowledged.
- * Such a segment has no valid first record, and no later record that shows that the first was once synced.
+ * Whether a crash interrupted the creation of the newest segment, so that nothing in it was acknowledged. The
+ * sign is an unreadable first record. But if a later record shows that the first was once synced, the segment
+ * is damaged instead, and the result is `false`.
  */
 export function wasInterrupted(reader: RecordReader): boolean {
   return !reader.next() && reader.findWitness(0, 0) === undefined;

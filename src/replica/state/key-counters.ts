@@ -20,15 +20,15 @@ export type CountersDump = readonly (readonly [keyspaceShard: number, ...Counter
  * permanent ("kept") counters, which are stored with the group's state. Other counters are temporary.
  */
 export class KeyCounters {
-  /** Changes whenever a counter is removed or replaced. */
+  /** Changes whenever a counter is removed or replaced, so that code that holds a counter can notice. */
   version = 0;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
-  /** The counter of each keyspace shard. */
   readonly #counters = new Map<number, KeyCounter>();
   /**
-   * When each temporary counter was last used, in log time. An idle group's log time is outdated, so a use
-   * sets `undefined`, and the next entry fills in its own time.
+   * When each temporary counter was last used, in log time. A use stores `undefined`, which `dropUnused`
+   * replaces with the time of the next entry. The current log time would not do, because it stands still
+   * while the group is idle.
    */
   readonly #usedAtMs = new Map<number, number | undefined>();
 
@@ -45,14 +45,14 @@ export class KeyCounters {
     return this.isEmpty ? undefined : this.#counters.get(keyspaceShardOf(shard, keyspace));
   }
 
-  /** Starts the counter if there is none, and keeps it for `UNUSED_MS_MAX`. */
+  /** Returns the counter, creating a temporary one if necessary. Each use restarts its time to expiry. */
   use(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
     if (!this.#isKept(keyspaceShard)) this.#usedAtMs.set(keyspaceShard, undefined);
     return this.#counters.get(keyspaceShard) ?? this.#create(keyspaceShard);
   }
 
-  /** Starts the counter if there is none, and keeps it until `release`. */
+  /** Returns the counter, creating it if necessary, and makes it permanent until `release` is called. */
   keep(shard: ShardId, keyspace: KeyspaceId | undefined): KeyCounter {
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
     this.#usedAtMs.delete(keyspaceShard);

@@ -27,9 +27,9 @@ export interface SessionLimits {
   /** The maximum number of sessions of a shard. Opening one more evicts the least recently used one. */
   readonly sessionsMax: number;
   /**
-   * Limits the memory for a shard's unacknowledged responses, in units of one short response. Beyond it, the
-   * least recently used session is evicted. Every sealed memtable and every snapshot includes these
-   * responses.
+   * Limits the unacknowledged responses of a shard, which are copied into every sealed memtable and snapshot.
+   * A response with a long value counts as several. Beyond the limit, the least recently used session is
+   * evicted.
    */
   readonly responsesMax: number;
 }
@@ -48,12 +48,13 @@ export const SESSION_EXPIRED = errorResponse(
 );
 
 /**
- * Responses with longer values are stored in the engine, not in memory. All replicas must use the same limit.
+ * A response with a longer value is stored in the engine, not in memory. All replicas must use the same
+ * limit.
  */
 const INLINE_BYTES_MAX = 256;
 /**
- * A response weighs one unit for this many bytes of its value: if kept in memory, and if stored in the
- * engine.
+ * A long response counts as several toward `responsesMax`: as one for every 64 bytes of a value in memory, or
+ * for every 16 KiB of a value in the engine.
  */
 const INLINE_BYTES_PER_RESPONSE = 64;
 const STORED_BYTES_PER_RESPONSE = 16 * 1024;
@@ -82,7 +83,7 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** The table's memory, in units of one short response. Each session counts as one unit too. */
+  /** A measure of the table's memory. A session or a short response counts 1, and a long response more. */
   get weight(): number {
     return this.#weight + this.#sessions.size;
   }

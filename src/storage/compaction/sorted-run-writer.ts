@@ -9,7 +9,8 @@ import type { OutputCuts } from "./output-cuts.ts";
 export interface SortedRunOptions {
   readonly directory: string;
   /**
-   * File numbers for the tables. The table with the last number takes all remaining entries, however many.
+   * The file numbers to use, one per table. Once only one is left, its table takes all remaining entries,
+   * even beyond `tableBytes`.
    */
   readonly numbers: readonly number[];
   /** The target size of a table. The writer starts a new table after the key that reaches this size. */
@@ -63,7 +64,6 @@ export class SortedRunWriter {
     return this.#written;
   }
 
-  /** Removes all files written so far. */
   abandon(): void {
     this.#writer?.abandon();
     for (const { number } of this.#written) {

@@ -9,7 +9,10 @@ export class Pins {
   #newestCount = 0;
   #newest = -1;
 
-  /** The newest sequence number that a reader uses, or -1. Later versions of a key need not be preserved. */
+  /**
+   * The highest sequence number at which a snapshot or iterator reads, or -1 if there is none. No reader sees
+   * a version with a higher number, so the memtable may overwrite such a version.
+   */
   get newest(): number {
     return this.#newest;
   }

@@ -63,8 +63,8 @@ class NodeSort {
   }
 
   /**
-   * Packs the bytes that follow the keys' shared prefix into `#numbers`, and returns the prefix's length. The
-   * length is first guessed from a sample, which usually saves one pass over all keys.
+   * Packs the bytes that follow the keys' shared prefix into `#numbers`, and returns the prefix's length. It
+   * first tries the prefix of a sample of the keys, which is usually right and saves a pass over all keys.
    */
   #pack(start: number, end: number, known: number): number {
     const step = Math.max(1, Math.floor((end - start) / SAMPLES));
@@ -120,7 +120,8 @@ class NodeSort {
     const copy = this.#copy;
     for (let i = start; i < end; i++) copy[i] = list[i]!;
     for (let i = 0; i < count; i++) list[start + i] = copy[start + (halves[2 * i]! & mask)]!;
-    // Sort each group of ties. The recursive call overwrites `#numbers` only within that group.
+    // Nodes with equal packed bytes are now adjacent. Sort each such run by the bytes that follow. The
+    // recursive call changes `#numbers` only within its run, so this loop can go on reading the rest.
     let group = 0;
     for (let i = 1; i <= count; i++) {
       if (
@@ -169,7 +170,10 @@ class NodeSort {
   }
 }
 
-/** A packed number holds key bytes, and in its low bits an index below `count`. Returns the index's mask. */
+/**
+ * Each number to be sorted has key bytes in its high bits, and its node's index among the `count` nodes in
+ * its low bits. Returns the mask for those low bits.
+ */
 function indexMask(count: number): number {
   return 2 ** Math.ceil(Math.log2(count)) - 1;
 }

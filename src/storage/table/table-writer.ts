@@ -180,7 +180,6 @@ export class TableWriter {
     return { ...properties, number: this.#number, bytes: this.#written };
   }
 
-  /** Closes and removes the file. */
   abandon(): void {
     this.#handle.close();
     this.#fs.remove(this.#handle.path);

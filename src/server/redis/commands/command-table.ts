@@ -67,7 +67,6 @@ export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command
 
 interface Entry {
   readonly command: Command;
-  /** The bytes of the command's name, in lower case. */
   readonly name: Uint8Array;
 }
 

@@ -31,8 +31,8 @@ export class CommandGuard {
       countError: (error) => handler.countError?.(error),
       execute: (request, sink, requestId, routing) => {
         const command = this.#current;
-        // No wrapper is needed outside of a command, or if the sink is the connection, whose `reply` catches
-        // its own exceptions.
+        // The code below wraps the sink, so that an exception in it fails the current command. Skip that if
+        // no command is running, or if the sink is the connection, which catches its own exceptions.
         if (command === undefined || sink === command.client) {
           handler.execute(request, sink, requestId, routing);
           return;
@@ -46,9 +46,9 @@ export class CommandGuard {
           else command.hasResult = true;
           callback(id, response);
         };
-        // If the client has left, its unsent write may be cancelled. That is not allowed once another request
-        // of the command has succeeded, or the command would be applied in part. A read is never cancelled,
-        // because other clients may share it.
+        // If the client has disconnected, its unsent write may be cancelled, unless an earlier request of the
+        // same command has succeeded: the command would then be applied in part. A read (a request without a
+        // stamp) is never cancelled, because other clients may share it.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
           !command.hasResult &&

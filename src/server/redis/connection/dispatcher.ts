@@ -37,8 +37,8 @@ import type { Route, Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
 
 /**
- * Marks an EXEC that sends nothing to a leader, and stays pending only until the local commands of its block
- * have run.
+ * The step of an EXEC that has nothing for a leader to execute, because all commands of its block run on the
+ * client's node.
  */
 const NO_STEP: Arguments = [];
 const OVERTAKEN_LATELY_MS = 60_000;
@@ -87,7 +87,8 @@ export class Dispatcher implements ReplySink {
     pending.position = this.#replies.add(pending);
     pending.startedMs = this.#client.server.times.startMs();
     if (mixedBlock !== undefined) this.#mix(pending, mixedBlock);
-    // The step is prepared now, because later commands change the script cache and the MULTI state.
+    // Build the step now, even if it is sent later: by then, the client's next commands may have changed the
+    // script cache or begun another MULTI block.
     if (
       (pending.plan === "step" || pending.plan === "coordinated") &&
       (command.hasSeveralKeys || command.prepare !== undefined)
@@ -115,8 +116,11 @@ export class Dispatcher implements ReplySink {
   };
 
   /**
-   * Whether to cancel an unsent write because the client has disconnected. A write that has waited for a
-   * leader (`isDelayed`) is cancelled. So is a command such as BLPOP, whose popped element would be lost.
+   * Whether to cancel an unsent write because the client has disconnected. That happens in three cases:
+   *
+   * - The write has had to wait for a leader (`isDelayed`).
+   * - It is a blocking command such as BLPOP, whose popped element would be lost.
+   * - An earlier write of the connection was cancelled.
    */
   withdraws(position: number, isDelayed: boolean): boolean {
     if (!this.#client.connection.hasLeft) return false;
@@ -203,7 +207,8 @@ export class Dispatcher implements ReplySink {
     const { position } = exec;
     new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
       const command = commandIn(findCommand(args[0]!)!, args);
-      // Forget EXEC's request, because the local command may send its own under the same position.
+      // A command of the block that runs on this node may send a request under EXEC's position. Forget EXEC's
+      // own request, so that the new response is not mistaken for the response to EXEC.
       exec.pipeline = undefined;
       exec.read = undefined;
       this.#guard(position, () => command.run!(this.#client, args, position));
@@ -281,15 +286,15 @@ export class Dispatcher implements ReplySink {
     if (error === "TOO_LARGE") return this.#resendRefused(pending, pipeline);
     if (error !== "CROSS_SHARD") return false;
     if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
-      // The first atomic read of several shards must stop the group from splitting ("pin" it). Only the
-      // leader can do that, so send the read there.
+      // An atomic read of several shards is refused until their group is pinned (kept from splitting). Only
+      // the leader can pin the group, so turn this stale read into one that goes to the leader.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
-      // A split that this node does not know of may have separated the keys. The coordinator can execute the
-      // command anyway, and so can one request per shard.
+      // The keys are in several groups, perhaps after a split that this node has not heard of. Send the
+      // command to the coordinator, or else divide it into one request per shard.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
@@ -297,8 +302,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Retries the first command of a request that got TOO_LARGE. It goes alone, since the other commands may
-   * have caused the error. Returns `false` if a retry cannot help.
+   * Handles TOO_LARGE for a pipeline: retries its first command alone, and returns the other commands to
+   * their queue. Returns `false` if a retry cannot help.
    */
   #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
     if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
@@ -322,7 +327,7 @@ export class Dispatcher implements ReplySink {
     this.#sendCall([pending], false);
   }
 
-  /** Sends a failed step again as separate native requests (the plan `parts`). */
+  /** Sends a failed command such as MGET again, as several requests of the binary protocol. */
   #divide(pending: PendingCommand, expectedBytes: number): void {
     const { command, args, position } = pending;
     pending.pipeline = undefined;
@@ -330,7 +335,10 @@ export class Dispatcher implements ReplySink {
     this.#later(pending, () => this.sendParts(command.translate!, args, position, expectedBytes));
   }
 
-  /** Sends a request at the end of the turn, because a replica must not be reentered while it replies. */
+  /**
+   * Calls `send` at the end of the turn. The caller may be running inside a replica's reply, and a replica
+   * must not get a new request there.
+   */
   #later({ position }: PendingCommand, send: () => void): void {
     this.#client.server.guard.later(() => this.#guard(position, send));
   }
@@ -414,8 +422,9 @@ export class Dispatcher implements ReplySink {
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
-      // A blocked read is woken while the replica applies an entry and cannot be reentered, so the read runs
-      // later. A blocked write runs at once, so that it can join the entry that the local leader is building.
+      // A blocked read is woken while the replica is applying an entry and can take no request, so send it at
+      // the end of the turn. Send a blocked write at once, so that it can join the log entry that the leader
+      // on this node is building.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();
@@ -450,8 +459,9 @@ export class Dispatcher implements ReplySink {
   }
 
   #failPipeline(pipeline: readonly PendingCommand[], response: ClientResponse): void {
-    // If the pipeline certainly had no effect, retry its reads: a node that rejects writes may still serve
-    // them. Otherwise the reads fail too, because a retried read could see a later write of the pipeline.
+    // If the pipeline certainly had no effect, retry its reads, because a node that rejects writes may still
+    // serve reads. If it may have run, fail the reads too: a retry could see a write that the client sent
+    // after the read.
     const retriesReads =
       pipeline.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     const reads = retriesReads ? pipeline.filter(({ writes }) => !writes) : [];

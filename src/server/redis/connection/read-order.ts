@@ -8,10 +8,7 @@ export interface OrderedRead {
   readonly group: number;
   previous: OrderedRead | undefined;
   next: OrderedRead | undefined;
-  /**
-   * Whether the response arrived before that of `previous` and was dropped, so that the read must be sent
-   * again.
-   */
+  /** Whether the read must be sent again, because it was answered before the earlier read `previous`. */
   mustRepeat: boolean;
 }
 
@@ -21,8 +18,8 @@ export interface OrderedRead {
  */
 const REPEATS_PER_REPLY = 2;
 /**
- * The connection takes no new commands while this many reads must be repeated because they overtook an
- * earlier read. Some overtaking is useful: while one read waits for the disk, later reads load their data.
+ * The connection takes no new commands while this many reads wait to be repeated. The limit is generous
+ * because even a read whose response is dropped is useful: it loads its data from the disk for the repeat.
  */
 const DROPPED_MAX = 256;
 
@@ -47,9 +44,9 @@ export class ReadOrder {
   }
 
   /**
-   * Inserts a read into its group's list, in the order in which the client sent the commands. Sorting by send
-   * time could deadlock: a read that was queued would wait for later reads, whose replies must follow its
-   * own.
+   * Inserts a read into its group's list, in the order of the client's commands. Appending it could deadlock:
+   * a read that was held in a queue would wait for the reads of later commands, while their replies wait for
+   * its reply.
    */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
     let previous = this.#newest[group];
