@@ -399,7 +399,7 @@ export class CborReader {
     if (this.#at !== this.#end) this.#fail(this.#at, `${this.remaining} bytes after the last item`);
   }
 
-  /** Throws `ProtocolError` (BAD_REQUEST). For callers that have read an invalid value. */
+  /** Rejects a value that the caller has read and found invalid: throws `ProtocolError` (BAD_REQUEST). */
   refuse(found: string): never {
     this.#fail(this.#at, found);
   }

@@ -32,15 +32,16 @@ export const FLAG_FORWARDED = 1;
  */
 export const FLAG_RELAY = 2;
 
-/** Set on a forwarded request if the user on whose behalf it runs (a `Caller`) follows the body. */
+/** Set on a forwarded request if the body is followed by a `Caller`: the user who made the request. */
 export const FLAG_CALLER = 4;
 /**
- * Set if a clock value for leaderless keyspaces (`causal-clock.ts`) follows the body, as an unsigned integer.
+ * Set if the body is followed by an unsigned integer: the logical clock value that leaderless keyspaces use
+ * to order writes (`causal-clock.ts`).
  */
 export const FLAG_CLOCK = 8;
 /**
- * Set on a write, in addition to `FLAG_CLOCK`, if the highest timestamp that the write may get follows the
- * clock value.
+ * Set in addition to `FLAG_CLOCK` if the clock value is followed by a limit: the highest timestamp that a
+ * replica may give to this write.
  */
 export const FLAG_LIMIT = 16;
 
@@ -51,8 +52,8 @@ export const FRAME_LENGTH_MIN = HEADER_BYTES + CHECKSUM_BYTES;
 const NOTHING = new Uint8Array(0);
 /**
  * A frame that spans chunks is assembled in a buffer of at most `ASSEMBLY_BYTES` at first. When full, the
- * buffer grows to `ASSEMBLY_TIMES_MAX` times the bytes received, or to the frame's size if that is less.
- * Large steps are cheaper than many allocations.
+ * buffer grows to `ASSEMBLY_TIMES_MAX` times the bytes received, or to the frame's size if that is less. The
+ * factor is high so that a long frame is copied only a few times.
  */
 const ASSEMBLY_BYTES = 64 * 1024;
 const ASSEMBLY_TIMES_MAX = 20;

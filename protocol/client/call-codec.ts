@@ -29,7 +29,7 @@ export interface Pipeline {
   /** Asks the leader to report which keys the scripts have read and written. CLIENT TRACKING needs them. */
   readonly wantsScriptKeys?: boolean | undefined;
   /**
-   * Set if the query is sent again because its first result was dropped. Statistics and MONITOR then skip it.
+   * Set if a query that has already run is sent again, so that statistics and MONITOR count it only once.
    * Needs feature level 5.
    */
   readonly isRepeat?: boolean | undefined;
@@ -46,22 +46,27 @@ export interface Ticket {
 }
 
 /**
- * A blocking command, such as BLPOP, has found no data. Its reply is the one to use if it times out. The
- * leader tells the client's node when to send the command again.
+ * Says that a blocking command, such as BLPOP, has found no data. The client's node waits until the leader
+ * tells it to send the command again. If the command times out first, the client gets the reply in
+ * `CallResult.replies`.
  */
 export interface Blocked {
   readonly order: number;
   /** How long the command may block; 0 means forever. */
   readonly timeoutMs: number;
   /**
-   * The command to send on retry, or empty to resend the original. XREAD uses this to replace `$` by an id.
+   * The command to send on retry, or empty to resend the original. For example, XREAD replaces `$` (the
+   * stream's last id) by the actual id, so that the retry finds the entries that were added meanwhile.
    */
   readonly args: Arguments;
 }
 
 /** Marks a reply as one part of a long reply, which the sender fetches with several queries. */
 export interface Part {
-  /** Whether this part begins the reply. A leader that does not know the request's cursor starts over. */
+  /**
+   * Whether this part begins the reply. That can also happen for a cursor other than 0: a leader that does
+   * not know the cursor sends the reply again from its beginning.
+   */
   readonly isFirst: boolean;
   /** The cursor with which to request the next part, or 0 if this part is the last. */
   readonly cursor: number;
@@ -90,13 +95,16 @@ export interface CallResult {
   readonly part?: Part | undefined;
   /** One item for each reply. Present only if the pipeline has set `wantsScriptKeys`. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
-  /** Set if the pipeline has `wantsScriptKeys` and has changed keys. Version 0.3.0 never sets it. */
+  /**
+   * Identifies the call's write. Set only if the pipeline has `wantsScriptKeys` and has changed keys. A
+   * leader of version 0.3.0 never sets it.
+   */
   readonly record?: WrittenRecord | undefined;
 }
 
 /**
- * Identifies the log record that a call wrote. With it, CLIENT TRACKING NOLOOP recognizes a client's own
- * writes.
+ * Identifies the write that a call made. CLIENT TRACKING NOLOOP needs this, because it must not notify a
+ * client of the client's own writes.
  */
 export interface WrittenRecord {
   readonly revision: number;
@@ -136,7 +144,7 @@ function headerBytes(length: number): number {
   return length < 24 ? 1 : length < 0x100 ? 2 : length < 0x1_0000 ? 3 : 5;
 }
 
-/** `scratch` must be empty, and is left empty. */
+/** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
   { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat }: Pipeline,

@@ -14,14 +14,16 @@ import type { ClientRequest, ClientResponse } from "../messages.ts";
 /** A clock value counts _moments_ since the Unix epoch. One millisecond has this many moments. */
 export const MOMENTS_PER_MS = 2048;
 /**
- * How long a write may take to reach a replica. A client that gives up on the write moves its logical clock
- * forward by up to this much, and the nodes' clocks follow. So this value must be far below the clock skew
- * that nodes tolerate (`AHEAD_MS_MAX`, 10 s).
+ * How long a write may take to reach a replica.
+ *
+ * Keep it far below the clock skew that nodes tolerate (`AHEAD_MS_MAX`, 10 s). A client that gives up on a
+ * write moves its logical clock up to this far ahead of real time, and the nodes adopt that clock value.
  */
 const ATTEMPT_MS = 1_000;
 /**
- * A write's highest allowed timestamp is at least this far above the client's logical clock, even if that
- * clock is ahead of real time. It is small because each abandoned attempt advances the clock by this much.
+ * The minimum distance from the client's logical clock to a write's limit (its highest allowed timestamp). It
+ * matters when that clock is ahead of real time. Keep it small: a client that gives up on a write advances
+ * its clock to the limit.
  */
 const ATTEMPT_AHEAD_MS = 100;
 
@@ -73,7 +75,7 @@ export function clearClock(request: ClientRequest): void {
 
 /**
  * Returns the highest timestamp that a write sent at `nowMs` (Unix time) may get. `clock` is the highest
- * clock value that the sender has seen. A `patience` above 1 gives a retry more time to arrive.
+ * clock value that the sender has seen. `patience` multiplies the time that the write has to reach a replica.
  */
 export function limitAt(nowMs: number, clock: number, patience = 1): number {
   const ahead = clock + ATTEMPT_AHEAD_MS * MOMENTS_PER_MS;

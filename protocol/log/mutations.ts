@@ -1,5 +1,6 @@
 /**
- * The changes that a record of effects can hold. `docs/internals/formats/raft-log.md` describes the bytes.
+ * The changes of stored data that an entry of the Raft log can hold. `docs/internals/formats/raft-log.md`
+ * describes their encoding.
  */
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
@@ -8,8 +9,8 @@ import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
 import { KEYSPACE_ID_MAX } from "../limits.ts";
 
 /**
- * One change of stored data, made by the method of `Transaction` with the same name. `splice`, `setDeadline`
- * and `editPage` require their key or page to exist.
+ * One change of stored data. Each `kind` is named after the method of `Transaction` that makes it. `splice`,
+ * `setDeadline` and `editPage` require their key or page to exist.
  */
 export type Mutation = KeyMutation | PageMutation | (InShard & { readonly kind: "clear" });
 
@@ -45,7 +46,8 @@ export interface Splice {
 
 interface Replacing extends OnKey {
   /**
-   * The key's previous deadline in the expiry index, so that the old index entry can be removed; 0 if none.
+   * The deadline under which the expiry index lists the key before this mutation, or 0 if the key is not
+   * listed. Applying the mutation removes that listing.
    */
   readonly indexedDeadline: number;
 }

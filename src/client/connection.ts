@@ -106,7 +106,10 @@ export class NodeConnection implements ConnectionHandler {
   #silenceTimer: Timer | undefined;
   /** How long the node has been silent while requests were waiting. */
   #silentMs = 0;
-  /** Set while only watchers wait for responses. The node is then pinged less often, every `REST_MS`. */
+  /**
+   * Set while all unanswered requests are watches, which may wait long for a key to change. The node is then
+   * pinged less often, every `REST_MS`.
+   */
   #isResting = false;
   #quiet = false;
   #wasReady = false;

@@ -5,10 +5,10 @@
  *
  * The shard remembers results until the client confirms them: each write confirms all numbers below its
  * `acknowledgedBelow`. To bound that memory, at most `window` numbers may be unconfirmed, and further writes
- * wait here.
+ * wait in the client.
  *
- * A write that waits for a lock could thus hold up writes of other keys. In that case they open a new
- * session.
+ * If the oldest unconfirmed write waits for a lock, the window fills up and writes of other keys would wait
+ * too. The client then opens a new session for them.
  */
 import { assert } from "../lib/assert.ts";
 import type { PendingRequest } from "./pending-request.ts";
@@ -77,8 +77,8 @@ export class ShardSession {
   }
 
   /**
-   * Records that a lock of a transaction across groups blocks the request. The request may be retried until
-   * it times out, and its sequence number stays unconfirmed for that long.
+   * Records that the request waits for a key that a transaction across groups has locked. That may take long,
+   * so if this request keeps the window full, later writes get a new session.
    */
   blocked(pending: PendingRequest): void {
     if (this.#mark(pending, BLOCKED)) this.#drain();
@@ -120,8 +120,8 @@ export class ShardSession {
   }
 
   /**
-   * Whether the window is full and its oldest write is blocked by a lock. Writes of other keys would then
-   * wait for that lock too.
+   * Whether the window of unconfirmed writes is full, and its oldest write waits for a lock. Later writes
+   * then need a new session, or they would wait for that lock too.
    */
   #isStuck(): boolean {
     return !this.#hasRoom() && this.#states[this.#acknowledgedBelow % this.#window] === BLOCKED;

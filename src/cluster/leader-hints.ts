@@ -26,7 +26,10 @@ export class LeaderHints {
   readonly #hints = new Map<ShardId, Hint>();
   /** The number of wrong guesses of each shard's leader. It selects the next voter to try. */
   readonly #misses = new Map<ShardId, number>();
-  /** For each shard, a leader that gossip still names although it has refused a request. */
+  /**
+   * For each shard, a node that gossip names as leader, but that has refused a request because it does not
+   * lead. Gossip that names this node again is ignored, unless it has a later term.
+   */
   readonly #wrong = new Map<ShardId, Hint>();
 
   constructor(sources: LeaderSources) {
@@ -38,7 +41,7 @@ export class LeaderHints {
     const { host, self } = this.#sources;
     const replica = host.replicaOf(shard);
     if (replica?.leader !== undefined) return { leader: replica.leader, term: replica.term };
-    // If this node is a voter and knows no leader, hints from other nodes are no better informed.
+    // A voter hears from a new leader directly, so it ignores the hints of other nodes.
     if (replica?.members.voters.includes(self) === true) return undefined;
     const hint = this.#latestHint(shard);
     return hint === undefined || hint.leader === self ? undefined : hint;
@@ -65,7 +68,9 @@ export class LeaderHints {
     return replica?.members.voters.includes(self) === true ? undefined : this.relayFor(shard);
   }
 
-  /** Returns a connected voter to ask when the leader is unknown. A wrong guess moves on to the next. */
+  /**
+   * Returns a connected voter to ask when the leader is unknown. After a wrong guess, returns the next voter.
+   */
   relayFor(shard: ShardId): NodeId | undefined {
     const { self, holdersOf, isConnected } = this.#sources;
     const others = holdersOf(shard).filter((node) => node !== self && isConnected(node));

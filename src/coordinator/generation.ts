@@ -19,16 +19,17 @@ import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /**
- * No batch starts while the unfinished commit records exceed this size, because they must fit into the 64 MiB
- * header of a snapshot. One unavailable group cannot stop the others in this way: it holds up at most two
- * records, which stay below this size.
+ * The coordinator stores a commit record for each batch until all participants have applied the batch. No
+ * batch starts while these records exceed this size, because they must fit into the 64 MiB header of a
+ * snapshot. A single unavailable group never causes that: at most two records wait for it, and two records
+ * stay below this size.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
- * A batch normally locks its keys right behind the previous batch, so a popular key may never be free. After
- * a batch that took longer than this, the next one waits until the locks are released. That gives waiting
- * commands such as BLPOP a chance to run.
+ * A batch normally requests its locks while the previous batch still holds its own, so a popular key may
+ * never be unlocked. After a batch that took longer than this, the next batch waits until the locks are
+ * released. That gives waiting commands such as BLPOP a chance to run.
  */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
@@ -102,8 +103,8 @@ export class Generation {
   tick(): void {
     this.#queue.expire();
     if (this.#wake === undefined) return;
-    // While requests are queued, finished commit records are deleted as part of the next commit. With an
-    // empty queue no commit is coming, so log the deletion separately.
+    // The records of finished batches are normally deleted along with the next batch's commit. With an empty
+    // queue no commit is coming, so log the deletion on its own.
     const forget = this.#queue.length === 0 ? this.#forget() : [];
     if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
     this.#wake?.();
@@ -122,19 +123,19 @@ export class Generation {
    */
   async #serve(): Promise<void> {
     await this.#log([{ kind: "start" }]);
-    // If another node became leader during the `await`, `commits.generation` may already be that node's
-    // number, which this generation must not use.
+    // Stop if this node lost its leadership during the `await`: `commits.generation` below could then be the
+    // number of the new leader's generation.
     if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
     if (this.#isOver) return;
     const { generation } = this.#machine.commits;
     const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
-    // Send an abort to all shards, as a fence. It releases the locks of batches that were never committed,
-    // and makes the shards refuse earlier coordinators.
+    // Send an abort with the new generation's number to all shards. It releases the locks of batches that
+    // were never committed, and makes the shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
-    // `mayOverlap` lets the next batch start before the participants have acknowledged the previous one. They
-    // can then log the old commit and the new locks in one entry. If no request is waiting at that moment,
-    // later ones wait for the acknowledgements, and so form a larger batch.
+    // `mayOverlap` lets the next batch start before the participants have acknowledged the previous batch. A
+    // participant can then log the old commit and the new locks in one entry. Only requests that are already
+    // queued start early. Later requests wait for the acknowledgements, and so form a larger batch.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -182,9 +183,9 @@ export class Generation {
       mutations: encodeMutations(scratch, runs.mutations),
       isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
-    // Remember the batch's blocked clients. `add` also forgets those of uncommitted batches. An ended
-    // generation must skip it, or it could erase the clients of a batch that the next generation is
-    // committing.
+    // Remember which clients this batch has blocked, as in BLPOP. Skip that if this generation has ended:
+    // `add` also discards the clients of all uncommitted batches, and the next generation may be committing
+    // one.
     if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
@@ -199,8 +200,9 @@ export class Generation {
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
-    // `record` is missing only if this replica has meanwhile installed a snapshot from a new leader. That
-    // leader then finishes the batch.
+    // Hand the batch's commit record to the finisher, which sends it to the participants. The record is
+    // missing only if this replica has meanwhile installed a snapshot from a new leader, which then finishes
+    // the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {

@@ -326,7 +326,10 @@ class BunConnection implements Connection, SocketOwner {
     if (this.#paused) this.#socket.pause();
   }
 
-  /** Bun also calls this with an empty queue, for example after a resume. */
+  /**
+   * Called when the socket can take more bytes. Bun also calls it when nothing is queued, for example after a
+   * resume, so the handler's `drained` is called only if bytes were waiting.
+   */
   onDrain(): void {
     if (this.#phase === "closed" || this.#phase === "shutDown") return;
     const hadBytes = this.#queue.byteLength > 0;
@@ -401,7 +404,10 @@ function faultOfServer(socket: BunSocket, error: Error | null, hasOwnAuthority: 
   return isMovedNode(code, socket.getPeerX509Certificate(), hasOwnAuthority) ? undefined : messageOf(error);
 }
 
-/** A connection that was reset before it was accepted no longer has an address. */
+/**
+ * Formats a socket's address. `host` and `port` are missing if the connection was reset before it was
+ * accepted.
+ */
 function addressOf(host: string | undefined, port: number | undefined): string {
   return host === undefined || port === undefined ? "an unknown address" : formatAddress({ host, port });
 }

@@ -66,7 +66,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** A separate buffer, because gossip is sent at once, while `#writer` waits for the end of the turn. */
   readonly #gossipWriter = new ByteWriter();
   readonly #forwards: ForwardTable;
-  /** Finds the earliest time at which the peer can have sent each of its Raft messages. */
   readonly dates: MessageDates;
   /** When this node sent the last ping that got a response. */
   confirmedAliveMs = Number.NEGATIVE_INFINITY;
@@ -95,22 +94,23 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #retryMs: number;
   /** The start of the current attempt to connect. */
   #startedMs = 0;
-  /** When the peer last sent bytes: on this connection, and on either of the two connections with it. */
+  /** When bytes last arrived on this connection. */
   #connectionHeardMs = 0;
+  /** When bytes last arrived on this connection, or on the one that the peer opened to this node. */
   #nodeHeardMs: number | undefined;
   #silence: Silence;
-  /**
-   * `#sentBytes` counts all bytes written to this connection. The other two split that count at the last
-   * periodic check: still in the send queue, or taken by the operating system.
-   */
+  /** All bytes written to this connection. */
   #sentBytes = 0;
+  /** At the last periodic check: how many of `#sentBytes` were still in the send queue. */
   #queuedBytes = 0;
+  /** At the last periodic check: how many of `#sentBytes` the operating system had taken. */
   #takenBytes = 0;
   #pingedMs = 0;
   /** The request id of the last ping. */
   #pingNumber = 0;
-  /** When `silentMs` was last read, and when such reads began to cause the current run of frequent pings. */
+  /** When `silentMs` was last read. Each read makes this node ping the peer more often for `WATCHED_MS`. */
   #askedMs = Number.NEGATIVE_INFINITY;
+  /** When the current period of frequent pings began. */
   #watchedSinceMs = 0;
   /** The last logged reason for a failure. Repeated failures with the same reason are not logged again. */
   #loggedReason = "";
@@ -180,9 +180,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * How long nothing has arrived from the peer, on either connection. Reading this property also makes this
-   * node ping the peer more often for the next `WATCHED_MS`. Silence counts only from the start of these
-   * frequent pings, because a healthy peer that is rarely pinged is silent too.
+   * How long nothing has arrived from the peer, on either connection.
+   *
+   * Reading this property makes this node ping the peer more often for the next `WATCHED_MS`. Time before
+   * these frequent pings began does not count as silence, because a healthy peer may send nothing unless it
+   * is pinged.
    */
   get silentMs(): number {
     const nowMs = this.#deps.env.clock.nowMs();
@@ -620,9 +622,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Counts the peer as alive while the socket's send queue drains, because pings are stuck in that queue and
-   * get no pong. This applies only if the queue was non-empty at the last check: until its own buffer is
-   * full, the operating system accepts bytes even for a dead peer.
+   * Counts the peer as alive while it takes bytes from a backlog in the send queue. Pings cannot show that,
+   * because they are stuck behind the backlog. Without a backlog, taken bytes prove nothing: the operating
+   * system accepts bytes even for a dead peer until its own buffer is full.
    */
   #noticeProgress(queuedBytes: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;

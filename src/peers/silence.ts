@@ -8,7 +8,7 @@ export class Silence {
   #checkedMs: number;
   #silentMs = 0;
 
-  /** At most `gapMsMax` of the time between two checks counts as silence. */
+  /** One gap between two calls of `check` adds at most `gapMsMax` to the silence. */
   constructor(nowMs: number, gapMsMax: number) {
     this.#checkedMs = nowMs;
     this.#gapMsMax = gapMsMax;

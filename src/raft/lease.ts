@@ -1,14 +1,14 @@
 /**
- * How long a leader may answer reads without asking its followers (thesis §6.4.1). A confirmed read round
- * proves that this node led when the round was opened. Each voter that confirmed it promised not to vote for
- * another candidate for an election timeout. For a little less than that timeout, no other leader can exist
- * and the leader's reads can't be stale. This holds only if:
+ * How long a leader may answer reads without asking its followers (thesis §6.4.1). The leader sends a round
+ * of heartbeats, and each voter that answers promises not to vote for another candidate for an election
+ * timeout. If a majority answers, no other leader can exist for a little less than that timeout, so the
+ * leader's reads can't be stale. This holds only if:
  *
  * - Voters keep the promise. No voter, this leader included, votes within an election timeout of hearing a
  *   leader, even if the term has changed. Nor does it vote within an election timeout of a restart, because
  *   it has forgotten when it last heard a leader. `Election` ensures both if `RaftConfig.lease` is not 0. A
  *   restarted voter knows only from its stored term that there was a leader, so a voter without a stored term
- *   confirms a round only after the sync.
+ *   answers heartbeats only after it has synced its term to disk.
  * - The leader does not release the voters from their promise. Once it has sent `timeoutNow`, which can start
  *   an election at any later time, it uses no more leases in its term.
  * - Clocks run at the same rate, up to a known drift. A voter counts ticks, and the first tick may come at
@@ -19,7 +19,7 @@
  *   lost time. A node that detects a suspension calls `endLease`. Where suspensions cannot be detected,
  *   leases are unsafe. So leases are off by default, and each read says whether a lease is enough for it.
  *
- * A lease starts when its round was opened, before the heartbeats left.
+ * A lease counts from just before the heartbeats were sent, not from the arrival of the answers.
  */
 export class Lease {
   readonly #length: number;

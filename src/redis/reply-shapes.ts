@@ -21,8 +21,9 @@ export const SHAPE = {
   /** boolean → the type name "string" or "none". */
   type: 5,
   /**
-   * Like `value`, but marks a write such as GETSET. If its reply does not fit into the connection's output
-   * buffer, the command must not be run again later, as a GET may be.
+   * Like `value`, but for a write such as GETSET. When a reply does not fit into the output buffer, the
+   * connection may drop it and repeat the GET later. This shape forbids that, because a write must run only
+   * once.
    */
   oldValue: 6,
   /** integer in milliseconds → rounded seconds. The -1 and -2 of TTL stay unchanged. */

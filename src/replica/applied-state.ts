@@ -44,7 +44,10 @@ export class AppliedState {
     return this.#logTimeMs;
   }
 
-  /** Whether any key may have a deadline after the current log time. */
+  /**
+   * Whether a key may still expire as the log time advances. If not, reads need not check the clock for
+   * expiry.
+   */
   get mayExpire(): boolean {
     return this.#deps.machine.latestDeadlineMs > this.#logTimeMs;
   }
@@ -71,8 +74,8 @@ export class AppliedState {
     if (entry.kind === "commands") {
       const { reader } = buffers;
       reader.open(entry.data, commands);
-      // Log time must not go back, but an entry's timestamp can: a new leader's clock may be behind, and that
-      // leader may have created entries before it applied its predecessor's last ones.
+      // Log time must never go back. An entry's timestamp can: a new leader whose clock is behind may create
+      // entries before it has applied, and so seen the time of, its predecessor's last entries.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
       reader.timeMs = this.#logTimeMs;
       if (reader.replicatedIndex > this.#replicatedIndex) this.#replicatedIndex = reader.replicatedIndex;

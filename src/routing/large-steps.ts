@@ -6,9 +6,9 @@ import type { ShardRequest } from "./mode.ts";
 const ARGUMENTS_MIN = 100_000;
 
 /**
- * Whether the request is a Redis step of this node's client with so many arguments that executing it may
- * delay the coordinator's heartbeats. Requests of the binary protocol need no check, because they are limited
- * to far fewer keys.
+ * Whether the request is a single Redis step for the coordinator with at least `ARGUMENTS_MIN` arguments,
+ * such as a huge MSET. Executing it may take so long that the coordinator sends no heartbeats and loses its
+ * leadership. Requests of the binary protocol are limited to far fewer keys, so they never count.
  */
 export function isLargeStep(request: ShardRequest): boolean {
   const steps = isCoordinated(request) ? (request as LocalCall).pipeline?.steps : undefined;

@@ -26,9 +26,15 @@ export class PendingRequest {
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
-  /** For a step with very many arguments: when its last attempt was sent. */
+  /**
+   * When the last attempt was sent. Set only for a step with so many arguments that executing it may cost the
+   * coordinator its leadership (`isLargeStep`).
+   */
   largeSinceMs: number | undefined = undefined;
-  /** Whether the request has waited for a leader. If so, it is cancelled if its client has disconnected. */
+  /**
+   * Whether the request has stayed unsent for so long that it is presumably waiting for an election. Such a
+   * request may be cancelled if its client disconnects.
+   */
   isDelayed = false;
 
   constructor(
@@ -52,7 +58,10 @@ export class PendingRequest {
     return this.sink.withdraws?.(this.requestId, this.isDelayed) === true;
   }
 
-  /** Whether the request may be sent again after an attempt with an unknown outcome. */
+  /**
+   * Whether the request may be sent again after an attempt with an unknown outcome. A read may. A write needs
+   * a session, this node's or the client's, so that it takes effect only once.
+   */
   get isRepeatable(): boolean {
     return this.session !== 0 || !("stamp" in this.request) || this.request.stamp.session !== 0;
   }
@@ -105,8 +114,8 @@ export class RequestsInFlight implements ReplySink {
   }
 
   /**
-   * Removes all requests and returns them in arrival order. Each id stays reserved until its late response,
-   * which is ignored.
+   * Removes all requests and returns them in arrival order. Their responses may still arrive, and are
+   * ignored. Until then their ids are not reused, so that an old response cannot answer a new request.
    */
   abandon(): PendingRequest[] {
     const abandoned = this.#byId.filter((pending) => pending !== undefined);

@@ -40,7 +40,10 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
     this.#expectedBytes -= bytes;
   }
 
-  /** Returns the oldest deferred slot. Slots form a ring from 0 to `mask`, whose oldest slot is `head`. */
+  /**
+   * Returns the slot of the oldest deferred read. A slot is the connection's number for a request in flight.
+   * The numbers wrap around after `mask`, and `head` is the slot of the connection's oldest request.
+   */
   first(head: number, mask: number): number {
     let best = mask;
     for (const slot of this.#deferred.keys()) best = Math.min(best, (slot - head) & mask);

@@ -141,7 +141,10 @@ export class StoreHealth {
     for (const wake of waiting) wake();
   }
 
-  /** Settles at the next `wake`. */
+  /**
+   * Resolves at the next call of `wake`, for example when a flush or a compaction ends or the store is
+   * closed.
+   */
   changed(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }

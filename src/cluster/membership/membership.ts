@@ -36,7 +36,10 @@ export interface KnownNode {
   readonly state: NodeState;
 }
 
-/** The part of the cluster's metadata that a node saves in a file, because it needs it to read its logs. */
+/**
+ * The part of the cluster's metadata that a node keeps in a file. After a restart, the node needs this part
+ * before it can read its Raft logs, which hold the rest.
+ */
 export interface SavedMetadata
   extends Pick<
     ClusterMetadata,
@@ -117,7 +120,10 @@ export class Membership {
   #leaving: ReadonlySet<string> | undefined;
   /** The nodes that a recovery has excluded for good. The metadata may still list them as members. */
   #lost: ReadonlySet<NodeId>;
-  /** A proposed feature level. It may commit at any moment, so nodes that lack it are already refused. */
+  /**
+   * The feature level that this node has proposed for the cluster. The proposal may commit at any moment, so
+   * peers whose software is too old for that level are already refused.
+   */
   #proposedLevel: FeatureLevel | undefined;
 
   constructor(deps: MembershipDependencies) {
@@ -133,8 +139,8 @@ export class Membership {
   }
 
   /**
-   * The newest known metadata. While the log is replayed after a restart, `shards` may be older than `nodes`,
-   * which was saved in a file.
+   * The newest known metadata. After a restart, `nodes` comes from a file at once, while `shards` is rebuilt
+   * by replaying the log. So `shards` may be older than `nodes` for a while.
    */
   get metadata(): ClusterMetadata {
     return this.#metadata;
@@ -142,7 +148,8 @@ export class Membership {
 
   /**
    * The replica set of each shard. After a restart, the current sets are unknown until the system group has a
-   * majority. Meanwhile this returns the sets with which the cluster began, so that stale reads work.
+   * majority. Meanwhile this returns the cluster's initial sets, so that reads that accept stale data can
+   * still find a replica.
    */
   get replicaSets(): readonly ReplicaSet[] {
     return this.#metadata.shards.length > 0 ? this.#metadata.shards : this.#firstSets;
@@ -219,8 +226,8 @@ export class Membership {
   }
 
   /**
-   * Handles the address that a node announces when it connects. An address that matches the metadata is not a
-   * move, so it does not override an address from --peers.
+   * Uses the address that a node announces when it connects. Exception: if the node has never moved and
+   * announces the address in the metadata, nothing changes, so that an address from --peers stays in use.
    */
   #noteAnnounced(node: NodeId, address: string): void {
     const fact = this.#metadata.nodes[node];
@@ -284,9 +291,10 @@ export class Membership {
   }
 
   /**
-   * The members that a group should have, or `undefined` if the metadata does not say. Every node that is not
-   * a voter of the system group is its learner. Even a removed node stays a learner while it holds other
-   * replicas, so that the log can tell it of its removal.
+   * The members that a group should have, or `undefined` if the metadata does not say.
+   *
+   * Every node belongs to the system group, as a voter or a learner. A removed node stays a learner while it
+   * holds replicas of other groups, so that it learns of its removal from the system group's log.
    */
   desiredMembers(group: GroupId): Members | undefined {
     const { shards, systemVoters } = this.#metadata;
@@ -333,16 +341,17 @@ export class Membership {
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
-      // If --peers already gave the new address, forget the old one. After a restore from a backup, the old
-      // address belongs to the original cluster, to which this node must not connect.
+      // The node's address has changed. If --peers already gave the new address, do not keep the old one as a
+      // fallback: after a restore from a backup, the old address belongs to the original cluster.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
-      // Keep the previous address as a fallback. It may be the right one, because a node that has just joined
-      // replays old metadata.
+      // Keep the previous address as a fallback. If this node has just joined, it is replaying old metadata,
+      // so `was` may be more recent than `address`.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
     const holders = new Set(metadata.shards.flatMap(replicaNodesOf));
-    // While the log is replayed, `holders` may be outdated, so `#leaving` stays unknown.
+    // While the log is replayed, `metadata` is older than the saved version, and `holders` may be outdated.
+    // Which removed nodes still hold replicas (`#leaving`) is then unknown.
     const isCurrent = metadata.version >= version;
     this.#leaving = isCurrent
       ? new Set([...holders].filter((id) => nodes[id]?.state === "removed"))
@@ -367,8 +376,9 @@ export class Membership {
   #keep(metadata: ClusterMetadata): void {
     const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = metadata;
     const known = this.#saved;
-    // A node that has just joined replays old entries. Until it reaches the entry that added it, keep the
-    // saved `requirements`: they came with the response to its join request, and so are newer.
+    // `requirements` says whether connections need authentication or TLS. A node that has just joined got the
+    // current value in the response to its join request, and then replays older log entries. So keep the
+    // saved value until the replay reaches the entry that added this node.
     const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
     const isSame =
       clusterId === known.clusterId &&
@@ -433,7 +443,10 @@ export class Membership {
     return command;
   }
 
-  /** Call it when this node does not lead the system group. */
+  /**
+   * Stops refusing peers because of a feature level that this node has only proposed. Call it when this node
+   * does not lead the system group.
+   */
   forgetProposedLevel(): void {
     this.#proposedLevel = undefined;
   }
@@ -461,8 +474,8 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // Use WRONG_CLUSTER, because a node that runs Flotilla's first release stops and prints the message on
-    // that error. On any other error it would retry forever.
+    // Refuse a peer whose software is too old with WRONG_CLUSTER. That error makes even Flotilla's first
+    // release print the message and stop. On any other error, that release would retry forever.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -549,7 +562,8 @@ export class Membership {
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
     if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
-    // A node on a copied data directory must stop at once, or it might later take the original node's place.
+    // WRONG_INCARNATION means that the peer knows this node's name with another data directory, so this node
+    // runs on a copy. It must stop at once, or it might later take the original node's place.
     if (error === "WRONG_INCARNATION" && this.#metadata.clusterId !== "")
       return `${by} refuses this node: ${message}`;
     this.#refusals.set(by, message);
@@ -590,7 +604,8 @@ export class Membership {
       id,
       { address, labels, state: "member", successor: "" },
     ]);
-    // No initial member is missing here: this node could not become leader before it had recorded them all.
+    // `bootstrap` has the data directory id (incarnation) of every other initial member, because this node
+    // could not become leader before it had recorded them all.
     const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
     const offerOf = (id: NodeId) => (id === self ? offerIn(this.hello()) : bootstrap.offerOf(id));
     const layout = initialLayout(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));

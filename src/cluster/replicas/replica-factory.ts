@@ -86,9 +86,9 @@ export interface ReplicasDependencies {
   readonly fail: (error: Error) => void;
 }
 
-/** The size of the buffers for log entries that this node proposes. */
+/** The size of each shared buffer into which this node packs the log entries that it proposes. */
 const SLAB_BYTES = 256 * 1024;
-/** Unused bandwidth for snapshots accumulates for at most this many ticks. */
+/** After a pause in sending snapshots, this node may send this many ticks' worth of bytes at once. */
 const BURST_TICKS = 2;
 
 export class ReplicaFactory {
@@ -159,8 +159,8 @@ export class ReplicaFactory {
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
         budget: host.budget,
-        // The system group has no `machine`, and so is never throttled. It writes little, and the cluster
-        // needs it to move load away from a slow node.
+        // The pacer slows down writes. The system group (`machine` is `undefined`) gets none: it writes
+        // little, and the cluster needs it to move load away from a slow node.
         pacer: machine && host.pacer,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,

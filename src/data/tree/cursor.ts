@@ -11,7 +11,10 @@ export class Cursor {
   readonly #count: number;
   #visited = 0;
 
-  /** `path` leads to the first item. It is `undefined` if `count` is 0. */
+  /**
+   * Visits `count` items, forwards if `step` is 1 and backwards if it is -1. `path` points at the first item,
+   * or is `undefined` if `count` is 0.
+   */
   constructor(path: Path | undefined, count: number, step: 1 | -1) {
     this.#path = path;
     this.#count = count;
@@ -34,7 +37,7 @@ export class Cursor {
     return this.#path!.value();
   }
 
-  /** Writes the current value to `sink`. This avoids the copy that `value` makes. */
+  /** Writes the current value to `sink`, without the copy that calling `value()` would make. */
   writeValue(sink: ByteSink): void {
     this.#path!.writeValue(sink);
   }

@@ -54,8 +54,8 @@ export class Parked<Request extends ParkedRequest> {
   count = 0;
   readonly #wake: () => void;
   /**
-   * The requests, grouped by what they wait for. The first request of a group needs the data. The others are
-   * parked only so that they do not overtake it.
+   * The parked requests, by what they wait for. In each list, only the first request needs the data. The
+   * others are parked so that they do not overtake it.
    */
   readonly #waiting = new Map<Wait, Request[]>();
   #over: Wait[] = [];
@@ -90,7 +90,10 @@ export class Parked<Request extends ParkedRequest> {
     });
   }
 
-  /** Removes and returns the requests that arrived before `startedBeforeMs`, and any queued behind them. */
+  /**
+   * Removes and returns the requests that arrived before `startedBeforeMs`, along with the requests that are
+   * parked behind them. Cancels their waits.
+   */
   takeOlder(startedBeforeMs: number): readonly Request[] {
     if (this.count === 0) return NONE;
     const taken: Request[][] = [];

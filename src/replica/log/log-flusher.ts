@@ -48,7 +48,7 @@ export class LogFlusher {
   #gathered = new Set<Replica>();
   /** The replicas of the flush under way. */
   #flushing: Set<Replica> | undefined;
-  /** Replicas whose writes wait for the flush under way. */
+  /** Replicas with queued writes, which they propose when the current flush ends. */
   readonly #waitingToPropose = new Set<Replica>();
   #diskFull: string | undefined;
   #beganMs = 0;
@@ -158,8 +158,8 @@ export class LogFlusher {
     this.#shortSyncs = nowMs - this.#beganMs < SHORT_SYNC_MS ? this.#shortSyncs + 1 : 0;
     const flushed = this.#flushing!;
     this.#flushing = undefined;
-    // Wake these replicas before `flushEnded` sends messages. They then propose before the sockets are
-    // written, so their new entries travel in the same network frame as those messages.
+    // First wake the replicas that have queued writes, and only then let `flushEnded` send its messages. In
+    // this order, the new entries and those messages leave in the same network frame.
     for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
     for (const replica of flushed) replica.flushEnded(nowMs);

@@ -14,8 +14,8 @@ export class Staleness {
   /** Records that the leader's commit index was `commit` at some time at or after `atMs`. */
   heard(commit: LogIndex, applied: LogIndex, atMs: number): void {
     this.#settle(applied);
-    // Keep an earlier commit index until it is applied. If each newer one replaced it, a replica under
-    // constant writes might never reach the stored index, and its age would keep growing.
+    // While an earlier commit index is not applied yet, ignore the new one. Under constant writes, a replica
+    // that always aimed at the newest index might never reach it, and its age would keep growing.
     if (this.#commit !== undefined) return;
     this.#commit = commit;
     this.#commitAtMs = atMs;

@@ -29,8 +29,9 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    // The dropped mutation would have deleted the key's old row (`indexedDeadline`) from the expiry index.
-    // The overwriting mutation must now do so, unless a `clear` between the two deletes the row.
+    // Keep the expiry index correct. If `k` has a deadline, the first put of `put k 1, put k 2` removes `k`
+    // from that index, using `indexedDeadline`. The first put is dropped here, so the second takes over its
+    // `indexedDeadline`. That is unnecessary if a `clear` between the two puts empties the index.
     if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }

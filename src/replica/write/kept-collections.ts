@@ -9,19 +9,19 @@ import type { Overlay } from "./overlay.ts";
 const KEY_BYTES_MAX = 512;
 
 /**
- * The collections that a group's leader keeps decoded between commands
+ * A cache of the collections that a group's leader keeps decoded between commands
  * (`docs/internals/decisions/page-caches.md`).
  *
- * Kept collections include the pending writes, so only writes may see them. They are never the only copy:
- * each change is also a mutation in the overlay. So the leader can forget a collection at any time. It does
- * so whenever the key is changed by anything other than the collection's own `save`.
+ * The cached collections include writes that may not be committed yet, so read-only requests must not use
+ * them. Each change is also a mutation in the overlay, so the leader can drop a collection at any time. It
+ * does so when something other than the collection's own `save` replaces or deletes the key.
  */
 export class KeptCollections {
   readonly #pages: KeptPages;
   readonly #names: Pick<Overlay, "nameOf">;
   /**
-   * By `keyspaceShardOf`, and by key. Created on demand, because a node may have a thousand groups, most of
-   * which never keep a collection.
+   * The cached collections, by keyspace shard and then by key. The map is created on demand, because a node
+   * may have a thousand groups, most of which never cache a collection.
    */
   #collections: Map<number, Map<string, DecodedCollection>> | undefined;
 

@@ -48,8 +48,8 @@ export interface CompactionLimits extends LevelLimits {
 }
 
 /**
- * Limits how much of the next deeper level a new or moved table may overlap, in multiples of `tableBytes`.
- * This bounds the cost of compacting that table later.
+ * A table that is written or moved to level n may overlap at most this many times `tableBytes` in level n +
+ * 1. This bounds the cost of compacting that table later.
  */
 export const BELOW_TABLES = 10;
 
@@ -112,7 +112,10 @@ function pickFullLevel(view: CompactionView, limits: CompactionLimits): Compacti
   return undefined;
 }
 
-/** Plans a compaction of level 0, whether or not the level is full. Returns `undefined` if it is empty. */
+/**
+ * Plans a compaction of level 0 to speed up reads, even if the level is not full. Returns `undefined` if the
+ * level is empty.
+ */
 export function readPlan(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   if (view.levels[0]!.length === 0) return undefined;
   return pickLevel0(view, limits, levelTargets(view.levels, limits).base, "reads");
@@ -219,7 +222,8 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
       bytes += next[i]!.bytes;
       entries += next[i]!.entries;
     }
-    // Favor tables with tombstones: count each as if it also removed one average entry of the next level.
+    // Favor tables with tombstones. `hidden` estimates the bytes that they would free in the next level: one
+    // entry of average size for each tombstone.
     const hidden = entries === 0 ? 0 : Math.min(bytes, (garbageOf(table, view.now) * bytes) / entries);
     const cost = bytes / (table.bytes + hidden);
     if (cost > bestCost || (cost === bestCost && table.number > best!.number)) continue;
@@ -314,7 +318,8 @@ export function garbagePlan(
     if (!isWorthIt(freed, table.bytes + bytes)) return undefined;
     return mergePlan(levels, cause, level, below, [table], limits.tableBytes);
   }
-  // `kept` estimates the old versions that were kept for snapshots. A rewrite may free those too.
+  // `kept` estimates the bytes of overwritten versions that the table holds because snapshots needed them. A
+  // rewrite may free those too.
   const kept = (table.bytes * table.overwritten) / Math.max(1, table.entries);
   return canBeCleaned(view, level, table) && isWorthIt(own + kept, table.bytes)
     ? mergePlan(levels, cause, level, level, [table], limits.tableBytes)

@@ -24,7 +24,10 @@ export interface GarbageLimits {
 export interface GarbageTimerHost {
   readonly clock: Pick<Clock, "timer">;
   readonly levels: Levels;
-  /** The time that decides what has expired: its current value, and the value it may take after a flush. */
+  /**
+   * The store's time, which decides which values have expired. `now` is its current value, and `afterFlush`
+   * is the value that it may reach once the memtable is flushed.
+   */
   times(): { readonly now: number; readonly afterFlush: number };
   memtable(): Memtable;
   /** How many memtables have been sealed. */
@@ -97,7 +100,10 @@ export class GarbageTimer {
     return this.#memtableGarbage() + this.#expiredAfterFlush() >= least;
   }
 
-  /** Estimates the bytes that flushing the memtable's deletions would free, in tables and in the log. */
+  /**
+   * Estimates the bytes that a flush would free: the data in tables that the memtable's deletions hide, and
+   * the space of those deletions in the write-ahead log.
+   */
   #memtableGarbage(): number {
     const { levels } = this.#host;
     const { afterFlush } = this.#host.times();
@@ -114,8 +120,9 @@ export class GarbageTimer {
   }
 
   /**
-   * Estimates the bytes in tables that a flush would let expire. The store's time only advances as far as the
-   * flushed writes. A table counts only if all its expiring values would then have expired.
+   * Estimates the bytes in tables that would expire if the memtable were flushed. A flush can have that
+   * effect because it advances the store's time, from `now` to `afterFlush`. A table counts only if its last
+   * expiry time lies between the two.
    */
   #expiredAfterFlush(): number {
     const { now, afterFlush } = this.#host.times();

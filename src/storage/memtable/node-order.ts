@@ -11,7 +11,7 @@ export interface NodeOrder {
   last(): number;
   next(place: number): number;
   previous(place: number): number;
-  /** The first place at or after (`key`, `sequence`). */
+  /** The first place with `key` and a sequence number of at most `sequence`, or else with a greater key. */
   atOrAfter(key: Uint8Array, sequence: number): number;
   /** The last place whose key is below `key`. */
   before(key: Uint8Array): number;
@@ -19,7 +19,8 @@ export interface NodeOrder {
 }
 
 /**
- * The nodes as a sorted array. The flush thread uses it, because building a skip list writes to the nodes.
+ * The nodes as a sorted array. The flush thread uses this instead of the skip list, because linking a skip
+ * list would modify the nodes, which it shares with the main thread.
  */
 export class SortedNodes implements NodeOrder {
   readonly #source: MemtableNodes;

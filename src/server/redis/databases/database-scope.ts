@@ -10,13 +10,13 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * Returns an error if the keys of an atomic step must be in one shard, but are not. That rule applies to
- * Redis Cluster clients, and to databases with several groups below feature level 4. The leader checks again,
- * because this node may not know of a split yet.
+ * Returns an error if the keys of an atomic step must be in one shard, but are not. They must be if the
+ * client is a Redis Cluster client, or if the database has several groups and the cluster has no coordinator
+ * yet (below feature level 4). The leader checks again, because this node may not know of a split yet.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
-  // Skip a leaderless keyspace: it refuses all atomic steps, and its own error explains that better.
+  // A leaderless keyspace (`quorum`) refuses all atomic steps later, with a more helpful error.
   if (database?.colocated || database?.mode === "quorum" || keys.length < 2) return undefined;
   const { shards, cluster } = server;
   if (shards === 0) return LOADING;
