@@ -10,7 +10,7 @@ import { encodeResponse } from "../protocol/client/response-codec.ts";
 import { type NodeId, nodeId } from "../protocol/ids.ts";
 import { SHARDS_MAX } from "../protocol/limits.ts";
 import { preferredLeaders } from "../src/placement/leaders.ts";
-import { placeShards, VIRTUAL_NODES } from "../src/placement/place-shards.ts";
+import { placeGroups, VIRTUAL_NODES } from "../src/placement/place-groups.ts";
 import { neededMoves, type PlacementView, type PlanNode } from "../src/placement/plan.ts";
 
 const count = (text: string): number => {
@@ -43,7 +43,7 @@ const nodesOf = (size: number): PlanNode[] =>
 
 const viewOf = (sets: Sets, nodes: readonly PlanNode[]): PlacementView => ({
   nodes,
-  shards: sets.map((voters) => ({
+  groups: sets.map((voters) => ({
     desiredVoters: voters,
     desiredLearners: [],
     current: { voters, outgoing: [], learners: [] },
@@ -111,10 +111,10 @@ function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: read
 console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${VIRTUAL_NODES} virtual nodes`);
 for (const size of options.nodes) {
   const nodes = nodesOf(size);
-  const sets = placeShards(shards, nodes, ring);
+  const sets = placeGroups(shards, nodes, ring);
   const view = viewOf(sets, nodes);
   const leaders = preferredLeaders(
-    view.shards.map(({ desiredVoters }) => ({ voters: desiredVoters })),
+    view.groups.map(({ desiredVoters }) => ({ voters: desiredVoters })),
     nodes.map((node) => ({ ...node, mayLead: true })),
   );
   const larger = viewOf(sets, nodesOf(size + 1));
@@ -129,7 +129,7 @@ for (const size of options.nodes) {
       `replicas ${range(occurrences(nodes, sets.flat()))}, leaders ${range(occurrences(nodes, leaders))}`,
       `join ${neededMoves(larger).length} copies (ideal ${((shards * members) / (size + 1)).toFixed(1)})`,
       `drain ${neededMoves(without({ isLeaving: true })).length}, death ${neededMoves(without({ health: "lost" })).length} (it held ${held})`,
-      `ms: first sets ${timed(() => placeShards(shards, nodes, ring)).toFixed(1)}, nothing to do ${timed(() => neededMoves(view)).toFixed(1)}, join ${timed(() => neededMoves(larger)).toFixed(1)}`,
+      `ms: first sets ${timed(() => placeGroups(shards, nodes, ring)).toFixed(1)}, nothing to do ${timed(() => neededMoves(view)).toFixed(1)}, join ${timed(() => neededMoves(larger)).toFixed(1)}`,
       `bytes: topology ${bytes.topology}, metadata ${bytes.metadata}`,
     ].join("; "),
   );

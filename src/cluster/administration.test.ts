@@ -62,7 +62,7 @@ function setUp() {
       isLeaving: false,
       health: id === silent ? "down" : "up",
     })),
-    shards: metadata.shards.map((row) => ({ ...row, bytes: 1 })),
+    groups: metadata.shards.map((row) => ({ ...row, bytes: 1 })),
     ring: { virtualNodes: 10, replicas: 3 },
   });
   const administration = new Administration({
@@ -157,7 +157,7 @@ test("a node with another data directory or without a usable address cannot join
 });
 
 describe("a replica change", () => {
-  test("is answered when the shard's leader has reported it", async () => {
+  test("is answered when the group's leader has reported it", async () => {
     const { answers, apply, change, changeReplica, clock, proposed } = setUp();
     changeReplica("add", n4);
     expect(proposed).toEqual([
@@ -179,7 +179,7 @@ describe("a replica change", () => {
     expect(proposed).toHaveLength(1);
   });
 
-  test("times out, or is refused if another change of the shard came first", async () => {
+  test("times out, or is refused if another change of the group came first", async () => {
     const { answers, apply, change, changeReplica, clock } = setUp();
     changeReplica("add", n4);
     apply();
@@ -195,7 +195,7 @@ describe("a replica change", () => {
     ]);
   });
 
-  test("counts as done once it was visible, even if placement changes the shard again", () => {
+  test("counts as done once it was visible, even if placement changes the group again", () => {
     const { answers, apply, change, changeReplica, metadataChanged } = setUp();
     changeReplica("add", n4);
     apply();

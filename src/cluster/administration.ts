@@ -27,11 +27,11 @@ import type { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import { parseAddress } from "../lib/address.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import {
+  concernedIndexes,
   isDesired,
   isFulfilled,
   planRequest,
   type ReplicaRequest,
-  shardsOf,
 } from "../placement/replica-requests.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { tokenOf } from "./access/access-control.ts";
@@ -306,26 +306,30 @@ function changeReplica(
   request: ChangeReplica,
 ): ClientResponse | Proposal {
   const { metadata } = membership;
-  const { shard } = request;
+  const { action, node, shard } = request;
   if (shard !== undefined && shard >= metadata.shards.length)
     return errorResponse("BAD_REQUEST", `there is no shard ${shard}`);
   const groups = groupsOf(metadata.shards);
-  const position = shard === undefined ? undefined : groups.indexOf(metadata.shards[shard]!);
-  const plan = planRequest(placement.view(), { ...request, shard: position });
+  const groupIndex = shard === undefined ? undefined : groups.indexOf(metadata.shards[shard]!);
+  const replicaRequest: ReplicaRequest = { action, node, groupIndex };
+  const plan = planRequest(placement.view(), replicaRequest);
   if (plan.kind === "refused") return errorResponse("BAD_REQUEST", plan.message);
   if (plan.kind === "later") return errorResponse("UNAVAILABLE", plan.message);
-  const changes = plan.changes.map((change) => {
-    const { shards, version } = groups[change.shard]!;
+  const changes = plan.changes.map(({ groupIndex: at, ...change }) => {
+    const { shards, version } = groups[at]!;
     return { ...change, shard: shard ?? shards.first, version };
   });
   const command: SystemCommand = { kind: "changeReplicas", changes };
   const fault = faultOf(metadata, command);
   if (fault !== undefined) return errorResponse("BAD_REQUEST", fault);
-  const pendingShards = new Set(shardsOf(request, metadata.shards));
+  // `metadata.shards` has one replica set for each shard, so its indexes are shard numbers.
+  const pendingShards = new Set(
+    shard === undefined ? concernedIndexes(replicaRequest, metadata.shards) : [shard],
+  );
   return {
     kind: "proposal",
     command: changes.length === 0 ? undefined : command,
-    answer: () => replicaAnswer(membership, request, pendingShards, changes),
+    answer: () => replicaAnswer(membership, replicaRequest, pendingShards, changes),
   };
 }
 

@@ -1,4 +1,4 @@
-import type { RingOptions } from "./place-shards.ts";
+import type { RingOptions } from "./place-groups.ts";
 
 const GROUPS_PER_NODE = 2;
 

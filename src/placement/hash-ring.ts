@@ -1,7 +1,7 @@
 /**
  * A consistent-hash ring (Karger et al., "Consistent Hashing and Random Trees", 1997). Each node has many
- * points on it (virtual nodes), each shard has one, and a shard prefers the nodes whose points follow its
- * own. A new node takes arcs from all others and does not change their order for any shard.
+ * points on it (virtual nodes), each group has one, and a group prefers the nodes whose points follow its
+ * own. A new node takes arcs from all others and does not change their order for any group.
  */
 import { xxh32Of } from "../lib/hash.ts";
 import type { RingNode } from "./failure-domains.ts";
@@ -9,7 +9,7 @@ import type { RingNode } from "./failure-domains.ts";
 /** Points are 32-bit hashes. A point and its node make one number, which sorts fast. */
 const CIRCLE = 2 ** 32;
 const NODES_MAX = 2 ** 20;
-const SHARD_SEED = 0x5ead;
+const GROUP_SEED = 0x5ead;
 const ENCODER = new TextEncoder();
 
 /** Nodes are numbers, their places in the list. */
@@ -38,19 +38,19 @@ export class HashRing {
     this.#points.sort();
   }
 
-  /** The shard's order of preference, as each node's rank in it; 0 is the nearest. */
-  ranks(shard: number): Uint16Array {
-    const known = this.#ranks.get(shard);
+  /** The group's order of preference, as each node's rank in it; 0 is the nearest. */
+  ranks(group: number): Uint16Array {
+    const known = this.#ranks.get(group);
     if (known !== undefined) return known;
     const ranks = new Uint16Array(this.#nodes).fill(0xffff);
     const points = this.#points;
-    let at = this.#after(shardPoint(shard) * NODES_MAX);
+    let at = this.#after(groupPoint(group) * NODES_MAX);
     for (let rank = 0; rank < this.#nodes; at++) {
       if (at >= points.length) at = 0;
       const node = points[at]! % NODES_MAX;
       if (ranks[node] === 0xffff) ranks[node] = rank++;
     }
-    this.#ranks.set(shard, ranks);
+    this.#ranks.set(group, ranks);
     return ranks;
   }
 
@@ -83,8 +83,8 @@ export class HashRing {
   }
 }
 
-function shardPoint(shard: number): number {
+function groupPoint(group: number): number {
   const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setUint32(0, shard, true);
-  return xxh32Of(bytes, 0, 4, SHARD_SEED);
+  new DataView(bytes.buffer).setUint32(0, group, true);
+  return xxh32Of(bytes, 0, 4, GROUP_SEED);
 }

@@ -1,7 +1,7 @@
 /**
- * Which node should lead each shard. Each node gets a share of the leaderships by weight, among the nodes
- * that can lead. A shard's first choice is its current or assigned leader, or else its first voter that can
- * lead. Balancing overrides as few choices as possible. So a shard that changes its replicas, or a node that
+ * Which node should lead each group. Each node gets a share of the leaderships by weight, among the nodes
+ * that can lead. A group's first choice is its current or assigned leader, or else its first voter that can
+ * lead. Balancing overrides as few choices as possible. So a group that changes its replicas, or a node that
  * comes back, moves few other leaders, and the same facts give the same result on every node.
  */
 
@@ -10,7 +10,7 @@ import { type Assignment, balanceLoads } from "./balance.ts";
 import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { cappedShares, shareOf } from "./shares.ts";
 
-/** A shard, for choosing its leader. */
+/** A group, for choosing its leader. */
 export interface LedGroup {
   /** The voters, in order of preference. */
   readonly voters: readonly NodeId[];
@@ -26,18 +26,18 @@ export interface LeaderCandidate {
   readonly mayLead: boolean;
 }
 
-/** The node that should lead each shard; `undefined` where no voter may. `widths`: see `RingOptions`. */
+/** The node that should lead each group; `undefined` where no voter may. `widths`: see `RingOptions`. */
 export function preferredLeaders(
-  shards: readonly LedGroup[],
+  groups: readonly LedGroup[],
   candidates: readonly LeaderCandidate[],
   widths: readonly number[] = [],
 ): readonly (NodeId | undefined)[] {
   const able = candidates.filter(({ mayLead }) => mayLead).sort((a, b) => (a.id < b.id ? -1 : 1));
   const placeOf = new Map(able.map(({ id }, at) => [id, at]));
-  const electable = shards.map(({ voters }) => voters.flatMap((id) => placeOf.get(id) ?? []));
-  const choices = shards.map(({ preferred, voters }, shard) => {
+  const electable = groups.map(({ voters }) => voters.flatMap((id) => placeOf.get(id) ?? []));
+  const choices = groups.map(({ preferred, voters }, group) => {
     const choice = preferred !== undefined && voters.includes(preferred) ? placeOf.get(preferred) : undefined;
-    return choice ?? electable[shard]![0];
+    return choice ?? electable[group]![0];
   });
   const leaders = new Leaders(electable, choices, able.length);
   const could = new Array<number>(able.length).fill(0);
@@ -60,7 +60,7 @@ class Leaders implements Assignment {
   readonly leaders: (number | undefined)[];
   readonly loads: Int32Array;
   readonly #electable: readonly (readonly number[])[];
-  /** The shards that each node leads. */
+  /** The groups that each node leads. */
   readonly #led: readonly Set<number>[];
 
   /** Takes over `choices`. */
@@ -69,40 +69,40 @@ class Leaders implements Assignment {
     this.leaders = choices;
     this.loads = new Int32Array(nodes);
     this.#led = Array.from({ length: nodes }, () => new Set());
-    for (const [shard, choice] of choices.entries()) {
+    for (const [group, choice] of choices.entries()) {
       if (choice === undefined) continue;
       this.loads[choice]!++;
-      this.#led[choice]!.add(shard);
+      this.#led[choice]!.add(group);
     }
   }
 
-  /** The shard whose order of voters has `to` earliest. */
+  /** The group whose order of voters has `to` earliest. */
   bestItem(from: number, to: number): number {
     let best = -1;
     let bestRank = 0;
-    for (const shard of this.#led[from]!) {
-      const rank = this.#electable[shard]!.indexOf(to);
-      if (rank < 0 || (best >= 0 && (rank > bestRank || (rank === bestRank && shard > best)))) continue;
-      best = shard;
+    for (const group of this.#led[from]!) {
+      const rank = this.#electable[group]!.indexOf(to);
+      if (rank < 0 || (best >= 0 && (rank > bestRank || (rank === bestRank && group > best)))) continue;
+      best = group;
       bestRank = rank;
     }
     return best;
   }
 
-  holdersOf(shard: number): readonly number[] {
-    const leader = this.leaders[shard];
+  holdersOf(group: number): readonly number[] {
+    const leader = this.leaders[group];
     return leader === undefined ? [] : [leader];
   }
 
-  canMove(from: number, to: number, shard: number): boolean {
-    return this.leaders[shard] === from && this.#electable[shard]!.includes(to);
+  canMove(from: number, to: number, group: number): boolean {
+    return this.leaders[group] === from && this.#electable[group]!.includes(to);
   }
 
-  move(from: number, to: number, shard: number): boolean {
-    if (!this.canMove(from, to, shard)) return false;
-    this.leaders[shard] = to;
-    this.#led[from]!.delete(shard);
-    this.#led[to]!.add(shard);
+  move(from: number, to: number, group: number): boolean {
+    if (!this.canMove(from, to, group)) return false;
+    this.leaders[group] = to;
+    this.#led[from]!.delete(group);
+    this.#led[to]!.add(group);
     this.loads[from]!--;
     this.loads[to]!++;
     return true;

@@ -20,14 +20,14 @@ const numRuns = Number(process.env.RUNS ?? 40);
 
 const LIMITS = { movesPerNode: 2, bytesPerNode: 300, moves: 6, bytesPerSecond: 400, moveSeconds: 1 };
 
-function setUp(nodes: number, shards = 24) {
-  const cluster = new SimulatedPlacement({ shards, replicas: 3, limits: LIMITS, chance: () => 0 });
+function setUp(nodes: number, groups = 24) {
+  const cluster = new SimulatedPlacement({ groups, replicas: 3, limits: LIMITS, chance: () => 0 });
   for (let i = 1; i <= nodes; i++) cluster.apply({ kind: "join", zone: 0, host: i });
   cluster.placeAll();
   return cluster;
 }
 
-/** One shard with three replicas, on nodes with the given health. */
+/** One group with three replicas, on nodes with the given health. */
 function viewOf(
   health: Readonly<Record<string, PlanNode["health"]>>,
   desiredVoters: readonly string[],
@@ -47,7 +47,7 @@ function viewOf(
   };
   return {
     nodes,
-    shards: [
+    groups: [
       {
         desiredVoters: desiredVoters.map(nodeId),
         desiredLearners: desiredLearners.map(nodeId),
@@ -76,7 +76,7 @@ const event: fc.Arbitrary<ClusterEvent> = fc.oneof(
       kind: fc.constant("request" as const),
       action: fc.constantFrom("add" as const, "promote" as const, "demote" as const, "remove" as const),
       node: fc.nat(30),
-      shard: fc.nat(30),
+      groupIndex: fc.nat(30),
     }),
   },
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("pass" as const), seconds: fc.nat(30) }) },
@@ -85,7 +85,7 @@ const event: fc.Arbitrary<ClusterEvent> = fc.oneof(
 describe("the plan, carried out move by move", () => {
   test("completes after any events, and keeps limits and majorities on the way", () => {
     const scenario = fc.record({
-      shards: fc.integer({ min: 1, max: 24 }),
+      groups: fc.integer({ min: 1, max: 24 }),
       replicas: fc.integer({ min: 1, max: 5 }),
       founders: fc.array(zones, { minLength: 1, maxLength: 8 }),
       events: fc.array(event, { maxLength: 30 }),
@@ -93,9 +93,9 @@ describe("the plan, carried out move by move", () => {
       comeBack: fc.boolean(),
     });
     fc.assert(
-      fc.property(scenario, ({ shards, replicas, founders, events, chances, comeBack }) => {
+      fc.property(scenario, ({ groups, replicas, founders, events, chances, comeBack }) => {
         const chance = () => chances.next().value;
-        const cluster = new SimulatedPlacement({ shards, replicas, limits: LIMITS, chance });
+        const cluster = new SimulatedPlacement({ groups, replicas, limits: LIMITS, chance });
         for (const founder of founders) cluster.apply(founder);
         cluster.placeAll();
         for (const next of events) cluster.apply(next);
@@ -126,9 +126,9 @@ describe("the plan, carried out move by move", () => {
     cluster.checkRest();
   });
 
-  test("moves one share of 1024 shards, in seconds, when one of a hundred nodes joins, crashes or leaves", () => {
+  test("moves one share of 1024 groups, in seconds, when one of a hundred nodes joins, crashes or leaves", () => {
     const limits = { ...MOVE_LIMITS, bytesPerNode: 1e9, bytesPerSecond: 1e9 };
-    const cluster = new SimulatedPlacement({ shards: 1024, replicas: 3, limits, chance: () => 0 });
+    const cluster = new SimulatedPlacement({ groups: 1024, replicas: 3, limits, chance: () => 0 });
     for (let i = 0; i < 100; i++) cluster.apply({ kind: "join", zone: i % 3, host: i });
     cluster.placeAll();
     const changes: ClusterEvent[] = [
@@ -142,7 +142,7 @@ describe("the plan, carried out move by move", () => {
       if (change.kind === "kill") cluster.setLost(change.node);
       // A move takes a few steps, and eight run at a time.
       expect(cluster.settle(1000)).toBeLessThan(40);
-      // The zone has one replica of each of the 1024 shards on 33 to 35 nodes: 29 to 32 each.
+      // The zone has one replica of each of the 1024 groups on 33 to 35 nodes: 29 to 32 each.
       expect(cluster.copiesStarted - before).toBeWithin(29, 34);
     }
     cluster.checkRest();
@@ -176,7 +176,7 @@ describe("the next moves", () => {
     const cluster = setUp(5);
     cluster.apply({ kind: "join", zone: 0, host: 9 });
     cluster.apply({ kind: "replace", node: 1, by: 5 });
-    const had = cluster.view.shards.filter(({ desiredVoters }) =>
+    const had = cluster.view.groups.filter(({ desiredVoters }) =>
       desiredVoters.includes(nodeId("n2")),
     ).length;
     const moves = neededMoves(cluster.view);
@@ -189,7 +189,7 @@ describe("the next moves", () => {
     const cluster = setUp(4);
     cluster.apply({ kind: "join", zone: 0, host: 5 });
     cluster.apply({ kind: "pass", seconds: 1 });
-    const moving = cluster.view.shards.filter(({ desiredVoters }) =>
+    const moving = cluster.view.groups.filter(({ desiredVoters }) =>
       desiredVoters.includes(nodeId("n5")),
     ).length;
     expect(moving).toBe(LIMITS.movesPerNode);
@@ -216,11 +216,11 @@ describe("the next moves", () => {
     expect(neededMoves(other.view)).toEqual([]);
   });
 
-  test("a shard that needs two moves gets them one after the other", () => {
+  test("a group that needs two moves gets them one after the other", () => {
     const cluster = setUp(1, 2);
     for (let i = 0; i < 2; i++) cluster.apply({ kind: "join", zone: 0, host: 10 + i });
-    expect(neededMoves(cluster.view).map(({ shard }) => shard)).toEqual([0, 0, 1, 1]);
-    expect(nextMoves(cluster.view, LIMITS).map(({ shard }) => shard)).toEqual([0, 1]);
+    expect(neededMoves(cluster.view).map(({ groupIndex }) => groupIndex)).toEqual([0, 0, 1, 1]);
+    expect(nextMoves(cluster.view, LIMITS).map(({ groupIndex }) => groupIndex)).toEqual([0, 1]);
   });
 
   test("replicas of a lost node go to live nodes at once", () => {
@@ -230,7 +230,7 @@ describe("the next moves", () => {
     cluster.apply({ kind: "kill", node: 0 });
     cluster.setLost(0);
     const moves = neededMoves(cluster.view);
-    const held = cluster.view.shards.filter(({ desiredVoters }) =>
+    const held = cluster.view.groups.filter(({ desiredVoters }) =>
       desiredVoters.includes(nodeId("n1")),
     ).length;
     expect(moves.filter(({ remove }) => remove === nodeId("n1"))).toHaveLength(held);
@@ -263,7 +263,7 @@ describe("the next moves", () => {
     expect(nextMoves(view, { ...LIMITS, moves: 0 })).toEqual([]);
   });
 
-  test("a removed node that may hold the only replica of a shard is waited for", () => {
+  test("a removed node that may hold the only replica of a group is waited for", () => {
     const moved = (health: PlanNode["health"]) =>
       nextMoves(viewOf({ a: "up", b: health, c: "up" }, ["b"], ["a"], [], ["b"]), LIMITS);
     expect([moved("up"), moved("down")]).toEqual([[], []]);
@@ -286,11 +286,11 @@ describe("the next moves", () => {
   test("a requested learner is in place, and gets a vote only if no other node can", () => {
     const set = ["a", "b", "c"];
     const kept = viewOf({ a: "up", b: "up", c: "up", d: "up", e: "up" }, set, set, [], [], ["d"]);
-    expect(isMoving(kept.shards[0]!)).toBe(false);
+    expect(isMoving(kept.groups[0]!)).toBe(false);
     expect(reportOf(kept, LIMITS)).toMatchObject({ underWay: [], toCome: [] });
     // Any other learner is on its way to a vote, or about to be removed.
-    expect(isMoving({ ...kept.shards[0]!, desiredLearners: [] })).toBe(true);
-    expect(isMoving({ ...kept.shards[0]!, desiredLearners: [nodeId("e")] })).toBe(true);
+    expect(isMoving({ ...kept.groups[0]!, desiredLearners: [] })).toBe(true);
+    expect(isMoving({ ...kept.groups[0]!, desiredLearners: [nodeId("e")] })).toBe(true);
     const drained = viewOf({ a: "up", b: "up", c: "up", d: "up", e: "up" }, set, set, [], ["b"], ["d"]);
     expect(nextMoves(drained, LIMITS)).toMatchObject([{ add: "e", remove: "b" }]);
     const nobodyElse = viewOf({ a: "up", b: "up", c: "up", d: "up", e: "down" }, set, set, [], ["b"], ["d"]);
@@ -332,11 +332,14 @@ describe("the next moves", () => {
     const cluster = setUp(3);
     cluster.apply({ kind: "join", zone: 0, host: 9 });
     const newNode = nodeId("n4");
-    const desiredLearners = (shard: number) => (shard < 12 ? [newNode] : []);
+    const desiredLearners = (groupIndex: number) => (groupIndex < 12 ? [newNode] : []);
     const { view } = cluster;
-    const shards = view.shards.map((row, shard) => ({ ...row, desiredLearners: desiredLearners(shard) }));
-    const gets = neededMoves({ ...view, shards }).filter(({ add }) => add === newNode);
-    expect(gets.map(({ shard }) => shard)).toEqual(Array.from({ length: 12 }, (_, i) => 12 + i));
+    const groups = view.groups.map((row, groupIndex) => ({
+      ...row,
+      desiredLearners: desiredLearners(groupIndex),
+    }));
+    const gets = neededMoves({ ...view, groups }).filter(({ add }) => add === newNode);
+    expect(gets.map(({ groupIndex }) => groupIndex)).toEqual(Array.from({ length: 12 }, (_, i) => 12 + i));
   });
 
   test("the budget ends the list of moves, but a single replica may exceed it", () => {

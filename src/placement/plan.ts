@@ -2,16 +2,16 @@
  * Decides what the placement driver does next: which replicas should move between nodes, and which of these
  * moves may start now.
  *
- * The unit of placement is a Raft group, whose shards move together. In this folder, `shard` is the position
- * of a group among all groups. With one group per shard, that is the shard's number.
+ * The unit of placement is a Raft group, whose shards move together. Placement identifies a group by its
+ * index in `PlacementView.groups`. That index is not a `GroupId`: a split shifts the indexes of later groups.
  *
- * How it works. Each shard has desired and current replicas. The driver changes only the desired voters, by a
- * move: it adds a node, removes one, or replaces one by another. The shard's leader does the rest. It adds
+ * How it works. Each group has desired and current replicas. The driver changes only the desired voters, by a
+ * move: it adds a node, removes one, or replaces one by another. The group's leader does the rest. It adds
  * the new node as a learner, and once that has caught up, it exchanges the voters in one membership change
- * (joint consensus, Raft thesis §4.3). Until the current replicas equal the desired ones, the shard gets no
+ * (joint consensus, Raft thesis §4.3). Until the current replicas equal the desired ones, the group gets no
  * other move.
  *
- * `placeShards` computes where the replicas should be, and keeps as many as possible where they are. The
+ * `placeGroups` computes where the replicas should be, and keeps as many as possible where they are. The
  * moves towards that are made in order of urgency: off draining and removed nodes, off lost ones, then for
  * balance. A move has to wait if a limit is reached, if the new node is not up, or if the voters before or
  * after it have no live majority. A move is taken back if its new node falls silent before it has a vote, or
@@ -22,7 +22,7 @@
  *
  * What it does not do:
  *
- * - It does not choose the nodes: `place-shards.ts` does.
+ * - It does not choose the nodes: `place-groups.ts` does.
  * - It does not move or balance the learners that operators request (`replica-requests.ts`). Such a learner
  *   gets a vote only if no other node can take it, and only until another one can.
  * - It does not know the size of each replica, only an estimate.
@@ -30,7 +30,7 @@
 
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
-import { placeShards, type RingOptions } from "./place-shards.ts";
+import { placeGroups, type RingOptions } from "./place-groups.ts";
 import { byId, isEligible, type PlacementNode } from "./placement-node.ts";
 
 export interface PlanNode extends PlacementNode {
@@ -38,12 +38,12 @@ export interface PlanNode extends PlacementNode {
   readonly replacement?: NodeId | undefined;
 }
 
-/** The desired and the current replicas of a shard. */
+/** The desired and the current replicas of a group. */
 export interface GroupReplicas {
   readonly desiredVoters: readonly NodeId[];
   /** The nodes that operators want as learners. */
   readonly desiredLearners: readonly NodeId[];
-  /** As last reported by the shard's leader. */
+  /** As last reported by the group's leader. */
   readonly current: {
     readonly voters: readonly NodeId[];
     /** The voters before the change, during a change of voters. */
@@ -53,7 +53,7 @@ export interface GroupReplicas {
 }
 
 export interface PlanGroup extends GroupReplicas {
-  /** The shards of the group. Default: the one with the number of its position. */
+  /** The shards of the group. Default: the one shard whose number is the group's index. */
   readonly range?: ShardRange;
   /** The estimated size of a replica. */
   readonly bytes: number;
@@ -62,7 +62,7 @@ export interface PlanGroup extends GroupReplicas {
 export interface PlacementView {
   readonly nodes: readonly PlanNode[];
   /** The groups, in the order of their shards. */
-  readonly shards: readonly PlanGroup[];
+  readonly groups: readonly PlanGroup[];
   readonly ring: RingOptions;
 }
 
@@ -92,8 +92,8 @@ export const REASONS = ["stop", "drain", "repair", "balance"] as const;
 export type MoveReason = (typeof REASONS)[number];
 
 export interface Move {
-  /** The position of the group. */
-  readonly shard: number;
+  /** The index of the group in `PlacementView.groups`. */
+  readonly groupIndex: number;
   readonly add: NodeId | undefined;
   readonly remove: NodeId | undefined;
   /** The bytes to copy. */
@@ -120,7 +120,7 @@ export function joiningNodesOf({
 }
 
 /**
- * Whether the voters of a shard are changing. Learners that operators requested may still be on their way.
+ * Whether the voters of a group are changing. Learners that operators requested may still be on their way.
  */
 export function isMoving({ desiredVoters, desiredLearners, current }: GroupReplicas): boolean {
   return (
@@ -146,37 +146,37 @@ export function nextMoves(
   const nodes = new Map(view.nodes.map((node) => [node.id, node]));
   const moves: Move[] = movesToStop(view, nodes);
   const load = new Receivers(limits);
-  for (const [at, shard] of view.shards.entries()) {
-    if (moves.some((move) => move.shard === at)) continue;
-    const joining = joiningNodesOf(shard);
-    if (joining.length > 0) load.begin(joining, shard.bytes);
+  for (const [at, group] of view.groups.entries()) {
+    if (moves.some((move) => move.groupIndex === at)) continue;
+    const joining = joiningNodesOf(group);
+    if (joining.length > 0) load.begin(joining, group.bytes);
   }
-  const resting = needed.filter((move) => !isMoving(view.shards[move.shard]!) && isOpen(view, move));
+  const resting = needed.filter((move) => !isMoving(view.groups[move.groupIndex]!) && isOpen(view, move));
   let budget = budgetBytes;
   const begun = new Set<number>();
   const waiting = new Set<number>();
   for (const move of resting) {
-    // A shard that needs several moves gets them one after the other.
-    if (begun.has(move.shard) || !isSafe(view.shards[move.shard]!, move, nodes)) continue;
+    // A group that needs several moves gets them one after the other.
+    if (begun.has(move.groupIndex) || !isSafe(view.groups[move.groupIndex]!, move, nodes)) continue;
     if (move.add === undefined) {
       // No replica is removed while a new one waits for its turn.
-      if (waiting.has(move.shard)) continue;
+      if (waiting.has(move.groupIndex)) continue;
     } else if (budget <= 0 || !load.hasRoom(move.add, move.bytes)) {
-      waiting.add(move.shard);
+      waiting.add(move.groupIndex);
       continue;
     } else {
       load.begin([move.add], move.bytes);
       budget -= move.bytes;
     }
-    begun.add(move.shard);
+    begun.add(move.groupIndex);
     moves.push(move);
   }
   return moves;
 }
 
 /** Whether a needed move has not been made yet. */
-export function isOpen({ shards }: PlacementView, { shard, add, remove }: Move): boolean {
-  const { desiredVoters } = shards[shard]!;
+export function isOpen({ groups }: PlacementView, { groupIndex, add, remove }: Move): boolean {
+  const { desiredVoters } = groups[groupIndex]!;
   return (
     (add === undefined || !desiredVoters.includes(add)) &&
     (remove === undefined || desiredVoters.includes(remove))
@@ -187,8 +187,8 @@ export function isOpen({ shards }: PlacementView, { shard, add, remove }: Move):
 export function neededMoves(view: PlacementView): readonly Move[] {
   const nodes = new Map(view.nodes.map((node) => [node.id, node]));
   const moves: Move[] = [];
-  for (const [shard, target] of targets(view, nodes).entries()) {
-    const { desiredVoters, bytes } = view.shards[shard]!;
+  for (const [groupIndex, target] of targets(view, nodes).entries()) {
+    const { desiredVoters, bytes } = view.groups[groupIndex]!;
     const added = target.filter((id) => !desiredVoters.includes(id));
     // Silent nodes go first, because the others still count towards a majority.
     const removed = desiredVoters
@@ -197,14 +197,16 @@ export function neededMoves(view: PlacementView): readonly Move[] {
     for (let i = 0; i < Math.max(added.length, removed.length); i++) {
       const [add, remove] = [added[i], removed[i]];
       const reason = reasonFor(remove, add, nodes, desiredVoters, view);
-      moves.push({ shard, add, remove, bytes: add === undefined ? 0 : bytes, reason });
+      moves.push({ groupIndex, add, remove, bytes: add === undefined ? 0 : bytes, reason });
     }
   }
-  return moves.sort((a, b) => REASONS.indexOf(a.reason) - REASONS.indexOf(b.reason) || a.shard - b.shard);
+  return moves.sort(
+    (a, b) => REASONS.indexOf(a.reason) - REASONS.indexOf(b.reason) || a.groupIndex - b.groupIndex,
+  );
 }
 
 /** A move in progress. */
-export type ActiveMove = Pick<Move, "shard" | "add" | "remove" | "bytes">;
+export type ActiveMove = Pick<Move, "groupIndex" | "add" | "remove" | "bytes">;
 
 /** The moves in progress, those still needed, and an estimate for both together. */
 export interface PlanReport {
@@ -215,11 +217,11 @@ export interface PlanReport {
 
 /** A report on what the cluster is about to do. */
 export function reportOf(view: PlacementView, limits: MoveLimits): PlanReport {
-  const underWay = view.shards.flatMap((row, shard) => {
+  const underWay = view.groups.flatMap((row, groupIndex) => {
     if (!isMoving(row)) return [];
     const add = joiningNodesOf(row)[0];
     const remove = row.current.voters.find((id) => !row.desiredVoters.includes(id));
-    return [{ shard, add, remove, bytes: add === undefined ? 0 : row.bytes }];
+    return [{ groupIndex, add, remove, bytes: add === undefined ? 0 : row.bytes }];
   });
   const toCome = neededMoves(view);
   return { underWay, toCome, estimate: estimateOf([...underWay, ...toCome], limits) };
@@ -254,25 +256,25 @@ export function estimateOf(moves: readonly Pick<Move, "add" | "bytes">[], limits
   return { moves: moves.length, bytes, seconds };
 }
 
-/** The voters that each shard should end up with. */
+/** The voters that each group should end up with. */
 function targets(view: PlacementView, nodes: ReadonlyMap<NodeId, PlanNode>): readonly (readonly NodeId[])[] {
   const useful = byId(view.nodes).filter(isEligible);
-  if (useful.length === 0) return view.shards.map(({ desiredVoters }) => desiredVoters);
+  if (useful.length === 0) return view.groups.map(({ desiredVoters }) => desiredVoters);
   const open = useful.map((node) => ({ ...node, isClosed: node.health !== "up" }));
   const able = open.filter(({ isClosed }) => !isClosed).map(({ id }) => id);
   const { replicas } = view.ring;
-  const current = view.shards.map(({ desiredVoters, desiredLearners }) => {
+  const current = view.groups.map(({ desiredVoters, desiredLearners }) => {
     const replaced = desiredVoters.map((id) => replacementOf(id, desiredVoters, nodes));
     const set = withoutSilentSurplus(replaced, nodes, replicas);
     return desiredLearners.length === 0 ? set : withoutAvoided(set, desiredLearners, able);
   });
-  const avoided = view.shards.map(({ desiredLearners }) => desiredLearners);
-  const placed = placeShards(view.shards.length, open, view.ring, current, avoided);
-  return placed.map((set, shard) => {
+  const avoided = view.groups.map(({ desiredLearners }) => desiredLearners);
+  const placed = placeGroups(view.groups.length, open, view.ring, current, avoided);
+  return placed.map((set, groupIndex) => {
     if (set.length === replicas) return set;
     // Too few nodes are up, which must not shrink the set. Silent members stay, since they may come back. A
     // leaving one goes if the cluster has no node at all to replace it.
-    const others = view.shards[shard]!.desiredVoters.filter((id) => !set.includes(id));
+    const others = view.groups[groupIndex]!.desiredVoters.filter((id) => !set.includes(id));
     const waiting = others.slice(0, Math.max(0, Math.min(replicas, useful.length) - set.length));
     const lost = others.slice(waiting.length).filter((id) => isLost(nodes.get(id)));
     return [...set, ...waiting, ...lost].slice(0, replicas);
@@ -345,7 +347,7 @@ function reasonFor(
  */
 function movesToStop(view: PlacementView, nodes: ReadonlyMap<NodeId, PlanNode>): Move[] {
   const moves: Move[] = [];
-  for (const [shard, { desiredVoters, current }] of view.shards.entries()) {
+  for (const [groupIndex, { desiredVoters, current }] of view.groups.entries()) {
     if (current.outgoing.length > 0 || current.voters.length === 0) continue;
     const add = current.voters.find((id) => !desiredVoters.includes(id));
     const remove = desiredVoters.find((id) => !current.voters.includes(id));
@@ -360,7 +362,7 @@ function movesToStop(view: PlacementView, nodes: ReadonlyMap<NodeId, PlanNode>):
       desiredVoters.length === 1 && joiningNode?.isLeaving === true && joiningNode.health !== "lost";
     if (mayHoldAll) continue;
     if (!isStuck && (isAlive(desiredVoters, nodes) || !isAlive(current.voters, nodes))) continue;
-    moves.push({ shard, add, remove, bytes: 0, reason: "stop" });
+    moves.push({ groupIndex, add, remove, bytes: 0, reason: "stop" });
   }
   return moves;
 }

@@ -2,17 +2,17 @@ import { describe, expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { PlacementView, PlanNode } from "./plan.ts";
 import {
+  concernedIndexes,
   isDesired,
   isFulfilled,
   planRequest,
   type ReplicaAction,
   type ReplicaRequest,
-  shardsOf,
 } from "./replica-requests.ts";
 
 type Conditions = Readonly<Record<string, PlanNode["health"] | "leaving">>;
 
-/** A shard with its current and desired voters; `n3*` is a requested learner. */
+/** A group with its current and desired voters; `n3*` is a requested learner. */
 interface Row {
   readonly members: string;
   /** The current replicas, if they differ. */
@@ -42,7 +42,7 @@ function viewOf(conditions: Conditions, rows: readonly Row[], replicas = 3): Pla
         health: isLeaving ? "up" : condition,
       };
     }),
-    shards: rows.map(({ members, current = members }) => {
+    groups: rows.map(({ members, current = members }) => {
       const { voters, desiredLearners } = split(members);
       const now = split(current);
       return {
@@ -54,24 +54,24 @@ function viewOf(conditions: Conditions, rows: readonly Row[], replicas = 3): Pla
   };
 }
 
-const request = (action: ReplicaAction, node: string, shard?: number): ReplicaRequest => ({
-  ...{ action, node: nodeId(node), shard },
+const request = (action: ReplicaAction, node: string, groupIndex?: number): ReplicaRequest => ({
+  ...{ action, node: nodeId(node), groupIndex },
 });
 
-/** The changes, each as `shard: members`, or why there are none. */
+/** The changes, each as `groupIndex: members`, or why there are none. */
 function planned(view: PlacementView, ...of: Parameters<typeof request>): string | readonly string[] {
   const plan = planRequest(view, request(...of));
   if (plan.kind !== "changes") return `${plan.kind}: ${plan.message}`;
   return plan.changes.map(
-    ({ shard, desiredVoters, desiredLearners }) =>
-      `${shard}: ${[...desiredVoters, ...desiredLearners.map((id) => `${id}*`)].join(" ")}`,
+    ({ groupIndex, desiredVoters, desiredLearners }) =>
+      `${groupIndex}: ${[...desiredVoters, ...desiredLearners.map((id) => `${id}*`)].join(" ")}`,
   );
 }
 
 describe("a learner", () => {
   const view = viewOf(UP, [{ members: "n1 n2 n3" }, { members: "n4 n5 n1 n2*" }, { members: "n2 n3 n4" }]);
 
-  test("is added to one shard, or to all in which the node has no replica", () => {
+  test("is added to one group, or to all in which the node has no replica", () => {
     expect(planned(view, "add", "n4", 0)).toEqual(["0: n1 n2 n3 n4*"]);
     expect(planned(view, "add", "n3", 1)).toEqual(["1: n4 n5 n1 n2* n3*"]);
     expect(planned(view, "add", "n5")).toEqual(["0: n1 n2 n3 n5*", "2: n2 n3 n4 n5*"]);
@@ -82,13 +82,13 @@ describe("a learner", () => {
     expect(planned(view, "add", "n4", 1)).toBe("refused: n4 is already a voter of shard 1");
   });
 
-  test("is removed from one shard or from all, without changing votes", () => {
+  test("is removed from one group or from all, without changing votes", () => {
     expect(planned(view, "remove", "n2", 1)).toEqual(["1: n4 n5 n1"]);
     expect(planned(view, "remove", "n5", 0)).toEqual([]);
     expect(planned(view, "remove", "n2")).toEqual(["1: n4 n5 n1"]);
   });
 
-  test("needs a node that stays and a shard that exists", () => {
+  test("needs a node that stays and a group that exists", () => {
     const leaving = viewOf({ ...UP, n4: "leaving" }, [{ members: "n1 n2 n3" }]);
     expect(planned(leaving, "add", "n4", 0)).toBe(
       "refused: n4 is draining or removed, and its replicas move to other nodes",
@@ -167,21 +167,21 @@ describe("a vote", () => {
     expect(planned(view, "remove", "n4")).toEqual(["0: n1 n2 n4"]);
     expect(planned(view, "remove", "n4", 0)).toEqual(["0: n1 n2 n5"]);
     expect(planned(view, "demote", "n4", 0)).toEqual(["0: n1 n2 n5 n4*"]);
-    const row = view.shards[0]!;
+    const row = view.groups[0]!;
     const come = (action: ReplicaAction, at?: number) => isFulfilled(request(action, "n4", at), row);
     expect([come("add", 0), come("promote", 0), come("remove"), come("demote", 0)]).toEqual([
       ...[true, false, false, false],
     ]);
   });
 
-  test("waits while the shard is moving", () => {
+  test("waits while the group is moving", () => {
     const moving = viewOf(UP, [{ members: "n1 n2 n4", current: "n1 n2 n3" }]);
     expect(planned(moving, "demote", "n1", 0)).toBe(
       "later: the group of shard 0 is moving to other nodes; try again when that is done",
     );
   });
 
-  test("can be changed in all shards at once, evenly", () => {
+  test("can be changed in all groups at once, evenly", () => {
     const rows = Array.from({ length: 10 }, () => ({ members: "n1 n2 n3" }));
     const plan = planRequest(viewOf(UP, rows), request("demote", "n1"));
     if (plan.kind !== "changes") throw new Error(plan.message);
@@ -191,8 +191,8 @@ describe("a vote", () => {
   });
 });
 
-test("a request is fulfilled when the shard's leader reports it", () => {
-  const row = (members: string, current: string) => viewOf(UP, [{ members, current }]).shards[0]!;
+test("a request is fulfilled when the group's leader reports it", () => {
+  const row = (members: string, current: string) => viewOf(UP, [{ members, current }]).groups[0]!;
   const states = [row("n1 n2 n4*", "n1 n2"), row("n1 n2 n4*", "n1 n2 n4*"), row("n1 n4", "n1 n4")];
   const seen = (look: typeof isDesired) =>
     (["add", "promote", "demote", "remove"] as const).map((action) =>
@@ -207,9 +207,9 @@ test("a request is fulfilled when the shard's leader reports it", () => {
   ]).toEqual([true, false]);
 });
 
-test("a request without a shard covers those in which the node has a part; adding a learner covers all", () => {
-  const { shards } = viewOf(UP, [{ members: "n1 n2 n3" }, { members: "n2 n3 n1*" }, { members: "n2 n3" }]);
-  expect(shardsOf(request("add", "n1"), shards)).toEqual([0, 1, 2]);
-  expect(shardsOf(request("promote", "n1"), shards)).toEqual([0, 1]);
-  expect(shardsOf(request("remove", "n1", 2), shards)).toEqual([2]);
+test("a request without a group covers those in which the node has a part; adding a learner covers all", () => {
+  const { groups } = viewOf(UP, [{ members: "n1 n2 n3" }, { members: "n2 n3 n1*" }, { members: "n2 n3" }]);
+  expect(concernedIndexes(request("add", "n1"), groups)).toEqual([0, 1, 2]);
+  expect(concernedIndexes(request("promote", "n1"), groups)).toEqual([0, 1]);
+  expect(concernedIndexes(request("remove", "n1", 2), groups)).toEqual([2]);
 });

@@ -5,7 +5,7 @@ import { FailureDomains, type RingNode } from "./failure-domains.ts";
 import { HashRing } from "./hash-ring.ts";
 import { replicaShares, type Share, shareOf } from "./shares.ts";
 
-/** The replica sets while `placeShards` works on them. Nodes are numbers, their places in the list. */
+/** The replica sets while `placeGroups` works on them. Nodes are numbers, their places in the list. */
 export class ReplicaSets implements Assignment {
   readonly #domains: FailureDomains;
   readonly #ring: () => HashRing;
@@ -13,17 +13,17 @@ export class ReplicaSets implements Assignment {
   readonly #sets: readonly number[][];
   /** The sets before any change. */
   readonly #before: readonly (readonly number[])[];
-  /** By shard: nodes that are used only if no other is left. */
+  /** By group: nodes that are used only if no other is left. */
   readonly #avoided: readonly (readonly number[])[];
   readonly #loads: Int32Array;
-  /** The shards of each node. */
+  /** The groups of each node. */
   readonly #held: readonly Set<number>[];
   readonly #shares: readonly Share[];
   readonly #bestCost: number;
 
   /**
    * Takes over `sets`, in which no node occurs twice. `size` is the number of members that each should have.
-   * `avoided` lists, by shard, the nodes that are used only if no other is left to complete a set.
+   * `avoided` lists, by group, the nodes that are used only if no other is left to complete a set.
    */
   constructor(
     sets: readonly number[][],
@@ -46,7 +46,7 @@ export class ReplicaSets implements Assignment {
     this.#before = sets.map((set) => [...set]);
     this.#loads = new Int32Array(nodes.length);
     this.#held = nodes.map(() => new Set());
-    for (const [shard, set] of sets.entries()) for (const node of set) this.#gain(node, shard);
+    for (const [group, set] of sets.entries()) for (const node of set) this.#gain(node, group);
     this.#shares = [...replicaShares(this.#domains, sets.length, size)].map(shareOf);
     this.#bestCost = this.#domains.costOf(this.#domains.bestSet(size));
   }
@@ -60,23 +60,23 @@ export class ReplicaSets implements Assignment {
    * `staying`.
    */
   fill(staying?: number): void {
-    for (let shard = 0; shard < this.#sets.length; shard++) {
-      const set = this.#sets[shard]!;
-      while (set.length > this.#size) this.#dropOne(shard, set, staying);
+    for (let group = 0; group < this.#sets.length; group++) {
+      const set = this.#sets[group]!;
+      while (set.length > this.#size) this.#dropOne(group, set, staying);
       while (set.length < this.#size) {
-        const node = this.#nextMember(shard, set);
+        const node = this.#nextMember(group, set);
         if (node < 0) break;
         set.push(node);
-        this.#gain(node, shard);
+        this.#gain(node, group);
       }
     }
   }
 
   /** Exchanges members where that spreads a set better over hosts and zones. */
   spread(): void {
-    for (let shard = 0; shard < this.#sets.length; shard++) {
-      const set = this.#sets[shard]!;
-      while (this.#domains.costOf(set) > this.#bestCost && this.#exchangeBest(shard, set));
+    for (let group = 0; group < this.#sets.length; group++) {
+      const set = this.#sets[group]!;
+      while (this.#domains.costOf(set) > this.#bestCost && this.#exchangeBest(group, set));
     }
   }
 
@@ -91,26 +91,26 @@ export class ReplicaSets implements Assignment {
     else balanceLoads(this, this.#loads, this.#shares);
   }
 
-  holdersOf(shard: number): readonly number[] {
-    return this.#sets[shard]!;
+  holdersOf(group: number): readonly number[] {
+    return this.#sets[group]!;
   }
 
-  canMove(from: number, to: number, shard: number): boolean {
-    const set = this.#sets[shard]!;
-    return this.#mayGet(set, to) && !this.#isAvoided(shard, to) && this.#canExchange(set, from, to);
+  canMove(from: number, to: number, group: number): boolean {
+    const set = this.#sets[group]!;
+    return this.#mayGet(set, to) && !this.#isAvoided(group, to) && this.#canExchange(set, from, to);
   }
 
   /** Returns -1 if no node can be added. */
-  #nextMember(shard: number, set: readonly number[]): number {
-    const ranks = this.#ring().ranks(shard);
+  #nextMember(group: number, set: readonly number[]): number {
+    const ranks = this.#ring().ranks(group);
     let best = -1;
     let bestCost = 0;
     for (let node = 0; node < ranks.length; node++) {
       if (!this.#mayGet(set, node)) continue;
       const cost =
         (this.#domains.costWith(set, node) * 3 + this.#fullness(node)) * ranks.length + ranks[node]!;
-      const isAvoided = this.#isAvoided(shard, node);
-      const isBestAvoided = best >= 0 && this.#isAvoided(shard, best);
+      const isAvoided = this.#isAvoided(group, node);
+      const isBestAvoided = best >= 0 && this.#isAvoided(group, best);
       if (best >= 0 && (isAvoided === isBestAvoided ? cost >= bestCost : isAvoided)) continue;
       best = node;
       bestCost = cost;
@@ -125,7 +125,7 @@ export class ReplicaSets implements Assignment {
     return load < low ? 0 : load < high ? 1 : 2;
   }
 
-  #dropOne(shard: number, set: number[], staying: number | undefined): void {
+  #dropOne(group: number, set: number[], staying: number | undefined): void {
     let worst = set[0] === staying ? 1 : 0;
     for (let at = worst + 1; at < set.length; at++) {
       if (set[at] === staying) continue;
@@ -134,7 +134,7 @@ export class ReplicaSets implements Assignment {
       if (cost > worstCost || (cost === worstCost && this.#relative(set[at]!) > this.#relative(set[worst]!)))
         worst = at;
     }
-    this.#lose(set[worst]!, shard);
+    this.#lose(set[worst]!, group);
     set.splice(worst, 1);
   }
 
@@ -146,7 +146,7 @@ export class ReplicaSets implements Assignment {
    * Makes the exchange that lowers a set's cost most; among equal ones, from the fullest node to the
    * emptiest.
    */
-  #exchangeBest(shard: number, set: readonly number[]): boolean {
+  #exchangeBest(group: number, set: readonly number[]): boolean {
     let bestAt = -1;
     let bestNode = -1;
     let bestGain = 0;
@@ -154,7 +154,7 @@ export class ReplicaSets implements Assignment {
     for (let at = 0; at < set.length; at++) {
       const cost = this.#domains.costWith(set, set[at]!, at);
       for (let node = 0; node < this.#loads.length; node++) {
-        if (!this.#mayGet(set, node) || this.#isAvoided(shard, node)) continue;
+        if (!this.#mayGet(set, node) || this.#isAvoided(group, node)) continue;
         const gain = cost - this.#domains.costWith(set, node, at);
         const relief = this.#relative(set[at]!) - this.#relative(node);
         if (gain < Math.max(1, bestGain) || (gain === bestGain && relief <= bestRelief)) continue;
@@ -164,20 +164,20 @@ export class ReplicaSets implements Assignment {
         bestRelief = relief;
       }
     }
-    return bestAt >= 0 && this.move(set[bestAt]!, bestNode, shard);
+    return bestAt >= 0 && this.move(set[bestAt]!, bestNode, group);
   }
 
-  /** The shard for which `to` is nearest on the ring. Shards that `from` got in this run come first. */
+  /** The group for which `to` is nearest on the ring. Groups that `from` got in this run come first. */
   bestItem(from: number, to: number): number {
     if (this.#domains.nodes[to]!.isClosed === true) return -1;
     let best = -1;
     let bestRank = 0;
-    for (const shard of this.#held[from]!) {
-      if (!this.canMove(from, to, shard)) continue;
-      const isNew = !this.#before[shard]!.includes(from);
-      const rank = this.#ring().ranks(shard)[to]! - (isNew ? this.#loads.length : 0);
-      if (best >= 0 && (rank > bestRank || (rank === bestRank && shard > best))) continue;
-      best = shard;
+    for (const group of this.#held[from]!) {
+      if (!this.canMove(from, to, group)) continue;
+      const isNew = !this.#before[group]!.includes(from);
+      const rank = this.#ring().ranks(group)[to]! - (isNew ? this.#loads.length : 0);
+      if (best >= 0 && (rank > bestRank || (rank === bestRank && group > best))) continue;
+      best = group;
       bestRank = rank;
     }
     return best;
@@ -192,28 +192,28 @@ export class ReplicaSets implements Assignment {
   }
 
   /** The new member takes the place of the old one in the order. */
-  move(from: number, to: number, shard: number): boolean {
-    const set = this.#sets[shard];
+  move(from: number, to: number, group: number): boolean {
+    const set = this.#sets[group];
     const at = set?.indexOf(from) ?? -1;
     if (set === undefined || at < 0 || set.includes(to)) return false;
     set[at] = to;
-    this.#lose(from, shard);
-    this.#gain(to, shard);
+    this.#lose(from, group);
+    this.#gain(to, group);
     return true;
   }
 
-  #gain(node: number, shard: number): void {
+  #gain(node: number, group: number): void {
     this.#loads[node]!++;
-    this.#held[node]!.add(shard);
+    this.#held[node]!.add(group);
   }
 
-  #lose(node: number, shard: number): void {
+  #lose(node: number, group: number): void {
     this.#loads[node]!--;
-    this.#held[node]!.delete(shard);
+    this.#held[node]!.delete(group);
   }
 
-  #isAvoided(shard: number, node: number): boolean {
-    return this.#avoided[shard]?.includes(node) === true;
+  #isAvoided(group: number, node: number): boolean {
+    return this.#avoided[group]?.includes(node) === true;
   }
 
   #mayGet(set: readonly number[], node: number): boolean {

@@ -30,20 +30,20 @@ interface Vessel {
   readonly high: number;
 }
 
-/** Returns how many replicas each node should hold, for `shards` shards with `size` replicas each. */
-export function replicaShares(domains: FailureDomains, shards: number, size: number): Float64Array {
+/** Returns how many replicas each node should hold, for `groupCount` groups with `size` replicas each. */
+export function replicaShares(domains: FailureDomains, groupCount: number, size: number): Float64Array {
   const shares = new Float64Array(domains.nodes.length);
   const vesselOf = (domain: Domain): Vessel => {
     const { node } = domain;
     const weight = node === undefined ? 0 : domains.nodes[node]!.weight;
-    if (node !== undefined) return { node, weight, parts: [], low: 0, high: shards };
+    if (node !== undefined) return { node, weight, parts: [], low: 0, high: groupCount };
     const within = new Set(domain.nodes);
     const most = domains.bestSet(size, (other) => within.has(other)).filter((other) => within.has(other));
     const least = domains.bestSet(size, (other) => !within.has(other)).filter((other) => within.has(other));
     const parts = domain.parts.map(vesselOf);
-    return { node, weight, parts, low: least.length * shards, high: most.length * shards };
+    return { node, weight, parts, low: least.length * groupCount, high: most.length * groupCount };
   };
-  pour(vesselOf(domains.root), shards * size, shares);
+  pour(vesselOf(domains.root), groupCount * size, shares);
   return shares;
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
-import { placeShards, type RingOptions } from "../../placement/place-shards.ts";
+import { placeGroups, type RingOptions } from "../../placement/place-groups.ts";
 import { joiningNodesOf, type PlanNode, reportOf } from "../../placement/plan.ts";
 import {
   PlacementDriver,
@@ -19,21 +19,21 @@ class Metadata {
   isSplitting = false;
   ring: RingOptions = RING;
   nodes: PlanNode[];
-  shards: PlacementInputGroup[];
+  groups: PlacementInputGroup[];
   /** The desired and the current voters of the system group. */
   voters: readonly NodeId[] = [];
   members: readonly NodeId[] = [];
   readonly proposals: VoterChange[] = [];
   /** The version of the metadata. */
   changes = 0;
-  /** By withdrawn move: the shard, the voter that stays, and the new voter. */
+  /** By withdrawn move: the group, the voter that stays, and the new voter. */
   readonly takenBack: (string | number | undefined)[][] = [];
   driver = this.#newDriver();
 
-  constructor(nodes: number, shards = 12) {
+  constructor(nodes: number, groups = 12) {
     this.nodes = Array.from({ length: nodes }, (_, i) => nodeOf(`n${i + 1}`));
-    const sets = placeShards(shards, this.nodes, RING);
-    this.shards = sets.map((desiredVoters) => ({
+    const sets = placeGroups(groups, this.nodes, RING);
+    this.groups = sets.map((desiredVoters) => ({
       desiredVoters,
       desiredLearners: [],
       current: { ...NOTHING, voters: desiredVoters },
@@ -51,13 +51,13 @@ class Metadata {
       proposeSystemVoters: (voters) => {
         this.voters = voters;
       },
-      onWithdrawn: ({ shard, add, remove }) => void this.takenBack.push([shard, add, remove]),
+      onWithdrawn: ({ groupIndex, add, remove }) => void this.takenBack.push([groupIndex, add, remove]),
     });
   }
 
   get metadata(): PlacementInput {
     const systemMembers = { voters: this.members, outgoing: [] };
-    const version = this.shards.reduce((sum, row) => sum + row.version, 0) + this.changes;
+    const version = this.groups.reduce((sum, row) => sum + row.version, 0) + this.changes;
     return { ...this, version, systemVoters: this.voters, systemMembers };
   }
 
@@ -71,23 +71,23 @@ class Metadata {
     this.nowMs += seconds * 1000;
     this.proposals.length = 0;
     this.driver.tick();
-    const isOrder = ({ shard, desiredVoters }: VoterChange) =>
-      desiredVoters.toSorted().join() === this.shards[shard]!.desiredVoters.toSorted().join();
+    const isOrder = ({ groupIndex, desiredVoters }: VoterChange) =>
+      desiredVoters.toSorted().join() === this.groups[groupIndex]!.desiredVoters.toSorted().join();
     return this.proposals.filter((proposal) => isOrder(proposal) === aboutLeaders);
   }
 
-  /** Applies the proposals. The shards do not follow yet. */
+  /** Applies the proposals. The groups do not follow yet. */
   apply(proposals: readonly VoterChange[]): void {
-    for (const { shard, version, desiredVoters } of proposals) {
-      const row = this.shards[shard]!;
-      if (row.version === version) this.shards[shard] = { ...row, desiredVoters, version: version + 1 };
+    for (const { groupIndex, version, desiredVoters } of proposals) {
+      const row = this.groups[groupIndex]!;
+      if (row.version === version) this.groups[groupIndex] = { ...row, desiredVoters, version: version + 1 };
     }
   }
 
-  /** The leaders of the shards create the desired replicas and report them. */
+  /** The leaders of the groups create the desired replicas and report them. */
   follow(): void {
     this.changes++;
-    this.shards = this.shards.map((row) => ({ ...row, current: { ...NOTHING, voters: row.desiredVoters } }));
+    this.groups = this.groups.map((row) => ({ ...row, current: { ...NOTHING, voters: row.desiredVoters } }));
   }
 
   set(id: string, change: Partial<PlanNode>): void {
@@ -95,7 +95,7 @@ class Metadata {
   }
 
   held(id: string): number {
-    return this.shards.filter(({ desiredVoters }) => desiredVoters.includes(nodeId(id))).length;
+    return this.groups.filter(({ desiredVoters }) => desiredVoters.includes(nodeId(id))).length;
   }
 }
 
@@ -127,7 +127,7 @@ describe("replicas", () => {
 
   test("the abandoned copy of a huge group does not delay the next one", () => {
     const metadata = new Metadata(3, 1);
-    metadata.shards[0] = { ...metadata.shards[0]!, bytes: 1e9 };
+    metadata.groups[0] = { ...metadata.groups[0]!, bytes: 1e9 };
     metadata.tick();
     metadata.nodes.push(nodeOf("n4"));
     metadata.set("n1", { isLeaving: true });
@@ -147,7 +147,7 @@ describe("replicas", () => {
       expect(turns).toBeLessThan(20);
       const proposals = metadata.tick();
       metadata.apply(proposals);
-      expect(metadata.shards.filter((row) => joiningNodesOf(row).length > 0).length).toBeLessThanOrEqual(2);
+      expect(metadata.groups.filter((row) => joiningNodesOf(row).length > 0).length).toBeLessThanOrEqual(2);
       metadata.follow();
     }
     expect(metadata.tick()).toEqual([]);
@@ -165,9 +165,11 @@ describe("replicas", () => {
     const first = metadata.tick();
     expect(first).toHaveLength(LIMITS.movesPerNode);
     expect(metadata.tick()).toEqual([]);
-    expect(metadata.tick(6).map(({ shard }) => shard)).toEqual(first.map(({ shard }) => shard));
+    expect(metadata.tick(6).map(({ groupIndex }) => groupIndex)).toEqual(
+      first.map(({ groupIndex }) => groupIndex),
+    );
     // Another change makes the proposal void, and the driver plans again.
-    metadata.shards = metadata.shards.map((row) => ({ ...row, version: row.version + 1 }));
+    metadata.groups = metadata.groups.map((row) => ({ ...row, version: row.version + 1 }));
     expect(metadata.tick()[0]!.version).toBe(2);
   });
 
@@ -176,8 +178,12 @@ describe("replicas", () => {
     metadata.nodes.push(nodeOf("n5"));
     metadata.tick();
     const begun = metadata.tick();
-    const stays = begun.map(({ shard, desiredVoters }) => {
-      return [shard, metadata.shards[shard]!.desiredVoters.find((id) => !desiredVoters.includes(id)), "n5"];
+    const stays = begun.map(({ groupIndex, desiredVoters }) => {
+      return [
+        groupIndex,
+        metadata.groups[groupIndex]!.desiredVoters.find((id) => !desiredVoters.includes(id)),
+        "n5",
+      ];
     });
     metadata.apply(begun);
     expect(metadata.takenBack).toEqual([]);
@@ -204,7 +210,7 @@ describe("replicas", () => {
   test("the moved bytes per second stay within the limit", () => {
     const metadata = new Metadata(3);
     metadata.tick();
-    metadata.shards = metadata.shards.map((row) => ({ ...row, bytes: 450 }));
+    metadata.groups = metadata.groups.map((row) => ({ ...row, bytes: 450 }));
     for (let i = 4; i <= 9; i++) metadata.nodes.push(nodeOf(`n${i}`));
     let begun = 0;
     for (let second = 1; second <= 20; second++) {
@@ -225,8 +231,8 @@ describe("replicas", () => {
     metadata.set("n2", { health: "lost" });
     const proposals = metadata.tick();
     expect(proposals.length).toBeGreaterThan(0);
-    for (const { shard, desiredVoters } of proposals) {
-      expect(metadata.shards[shard]!.desiredVoters).toContain(nodeId("n2"));
+    for (const { groupIndex, desiredVoters } of proposals) {
+      expect(metadata.groups[groupIndex]!.desiredVoters).toContain(nodeId("n2"));
       expect(desiredVoters).not.toContain(nodeId("n2"));
     }
     metadata.apply(proposals);
@@ -295,7 +301,7 @@ describe("at rest", () => {
 
 describe("leaders", () => {
   const led = (metadata: Metadata, id: string) =>
-    metadata.shards.filter(({ desiredVoters }) => desiredVoters[0] === id).length;
+    metadata.groups.filter(({ desiredVoters }) => desiredVoters[0] === id).length;
 
   test("a leaving node gives up its leaderships at once", () => {
     const metadata = new Metadata(6);
@@ -304,7 +310,9 @@ describe("leaders", () => {
     expect(led(metadata, "n3")).toBe(2);
     const moves = metadata.tick();
     const orders = metadata.proposals.filter(({ desiredVoters }) => desiredVoters.includes(nodeId("n3")));
-    expect(new Set(metadata.proposals.map(({ shard }) => shard)).size).toBe(metadata.proposals.length);
+    expect(new Set(metadata.proposals.map(({ groupIndex }) => groupIndex)).size).toBe(
+      metadata.proposals.length,
+    );
     metadata.apply([...moves, ...orders]);
     expect(led(metadata, "n3")).toBe(0);
   });
@@ -312,14 +320,14 @@ describe("leaders", () => {
   test("are balanced once the replicas are where they belong, and then stay", () => {
     const metadata = new Metadata(4);
     expect(metadata.tick(1, true)).toEqual([]);
-    const lopsided = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
-    metadata.shards = lopsided;
+    const lopsided = metadata.groups.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
+    metadata.groups = lopsided;
     const count = (id: string) => led(metadata, id);
     expect(Math.max(...["n1", "n2", "n3", "n4"].map(count))).toBeGreaterThan(3);
     metadata.nodes.push(nodeOf("n5"));
     expect(metadata.tick(1, true)).toEqual([]);
     metadata.nodes.pop();
-    metadata.shards = lopsided.map((row) => ({ ...row, version: 7 }));
+    metadata.groups = lopsided.map((row) => ({ ...row, version: 7 }));
     metadata.apply(metadata.tick(1, true));
     expect(["n1", "n2", "n3", "n4"].map(count)).toEqual([3, 3, 3, 3]);
     expect(metadata.tick(1, true)).toEqual([]);
@@ -328,7 +336,7 @@ describe("leaders", () => {
   test("are changed a few at a time", () => {
     const metadata = new Metadata(3, 90);
     metadata.tick();
-    metadata.shards = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
+    metadata.groups = metadata.groups.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
     expect(metadata.tick(1, true)).toHaveLength(16);
   });
 });

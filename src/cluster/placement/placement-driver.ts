@@ -1,7 +1,7 @@
 /**
  * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the metadata
  * changes, and once a second, it compares the desired replicas with the plan (`placement/plan.ts`), and
- * proposes changes. The leaders of the shards carry them out.
+ * proposes changes. The leaders of the groups carry them out.
  *
  * All state that matters is in the metadata, so another node can continue at any moment. The state here only
  * avoids work: repeated proposals before the first one is applied, more bytes per second than the limit, and
@@ -33,7 +33,7 @@ export interface PlacementInputGroup extends PlanGroup {
 export interface PlacementInput extends PlacementView {
   /** Grows with every change of the metadata. The health of nodes is not part of it. */
   readonly version: number;
-  readonly shards: readonly PlacementInputGroup[];
+  readonly groups: readonly PlacementInputGroup[];
   /**
    * Automatic splits are due. Moves for balance wait for them, because smaller groups need fewer bytes to be
    * copied.
@@ -53,12 +53,12 @@ export interface PlacementDriverDependencies {
   readonly proposeReplicas: (changes: readonly VoterChange[]) => void;
   readonly proposeSystemVoters: (voters: readonly NodeId[]) => void;
   /** Called when a move that can't be completed is withdrawn. An operator may have requested it. */
-  readonly onWithdrawn: (move: Pick<Move, "shard" | "add" | "remove">) => void;
+  readonly onWithdrawn: (move: Pick<Move, "groupIndex" | "add" | "remove">) => void;
 }
 
-/** New desired voters of a shard, the preferred leader first. */
+/** New desired voters of a group, the preferred leader first. */
 export interface VoterChange {
-  readonly shard: number;
+  readonly groupIndex: number;
   readonly version: number;
   readonly desiredVoters: readonly NodeId[];
 }
@@ -79,12 +79,12 @@ const SPLIT_WAIT_MS = 30_000;
 
 export class PlacementDriver {
   readonly #deps: PlacementDriverDependencies;
-  /** By shard: the proposal that is not applied yet. */
+  /** By group: the proposal that is not applied yet. */
   readonly #proposed = new Map<number, Proposal>();
   #needed: { readonly nodes: string; readonly moves: readonly Move[] } | undefined;
   /** The input of the last turn, if that turn found nothing to do. */
   #restingState: string | undefined;
-  #groups = 0;
+  #groupCount = 0;
   /** Since when splits have been due without one succeeding. */
   #splittingSinceMs: number | undefined;
   #budgetBytes = 0;
@@ -102,9 +102,9 @@ export class PlacementDriver {
       this.#forget();
       return;
     }
-    if (metadata.shards.length !== this.#groups) {
-      // A split has shifted the positions by which the plan and the proposals name their groups.
-      this.#groups = metadata.shards.length;
+    if (metadata.groups.length !== this.#groupCount) {
+      // A split has shifted the indexes by which the plan and the proposals name their groups.
+      this.#groupCount = metadata.groups.length;
       this.#proposed.clear();
       this.#splittingSinceMs = undefined;
       this.reconsider();
@@ -122,16 +122,19 @@ export class PlacementDriver {
     if (state === this.#restingState) return;
     const view = this.#foreseen({ ...metadata, isSplitting }, nowMs);
     const moved = this.#moveReplicas(view);
-    const changes = [...moved, ...this.#moveLeaders(view, new Set(moved.map(({ shard }) => shard)))];
-    for (const change of changes) this.#proposed.set(change.shard, { ...change, atMs: nowMs });
+    const changes = [
+      ...moved,
+      ...this.#moveLeaders(view, new Set(moved.map(({ groupIndex }) => groupIndex))),
+    ];
+    for (const change of changes) this.#proposed.set(change.groupIndex, { ...change, atMs: nowMs });
     if (changes.length > 0) this.#deps.proposeReplicas(changes);
     const isAtRest = changes.length === 0 && this.#proposed.size === 0 && this.#isAtRest(view);
     this.#restingState = !this.#moveVotes(metadata) && isAtRest ? state : undefined;
   }
 
   /** Whether every replica is where it belongs. */
-  #isAtRest({ shards, isSplitting }: PlacementInput): boolean {
-    return !isSplitting && this.#needed?.moves.length === 0 && !shards.some(isMoving);
+  #isAtRest({ groups, isSplitting }: PlacementInput): boolean {
+    return !isSplitting && this.#needed?.moves.length === 0 && !groups.some(isMoving);
   }
 
   /** Makes the next turn plan again, even if nothing has changed. */
@@ -144,8 +147,8 @@ export class PlacementDriver {
     const needed = this.#neededMoves(view).filter(({ reason }) => reason !== "balance" || !view.isSplitting);
     const moves = nextMoves(view, this.#deps.limits, this.#budgetBytes, needed);
     return moves.map((move) => {
-      const { shard } = move;
-      const { version, desiredVoters, bytes } = view.shards[shard]!;
+      const { groupIndex } = move;
+      const { version, desiredVoters, bytes } = view.groups[groupIndex]!;
       this.#budgetBytes -= move.bytes;
       if (move.reason === "stop") {
         // The abandoned copy of a large group must not delay the next move for as long as it would have
@@ -153,7 +156,7 @@ export class PlacementDriver {
         if (this.#budgetBytes < 0) this.#budgetBytes = Math.min(0, this.#budgetBytes + bytes);
         this.#deps.onWithdrawn(move);
       }
-      return { shard, version, desiredVoters: afterMove(desiredVoters, move) };
+      return { groupIndex, version, desiredVoters: afterMove(desiredVoters, move) };
     });
   }
 
@@ -162,26 +165,26 @@ export class PlacementDriver {
    * belong. Only a node that is leaving or lost gives up its leaderships before that.
    */
   #moveLeaders(view: PlacementInput, moved: ReadonlySet<number>): readonly VoterChange[] {
-    const { nodes, shards } = view;
+    const { nodes, groups } = view;
     const leaders = preferredLeaders(
-      shards.map(({ desiredVoters }) => ({ voters: desiredVoters, preferred: desiredVoters[0] })),
+      groups.map(({ desiredVoters }) => ({ voters: desiredVoters, preferred: desiredVoters[0] })),
       nodes.map((node) => ({ ...node, mayLead: isEligible(node) })),
       view.ring.widths,
     );
     const isAtRest = this.#isAtRest(view);
     const able = new Set(nodes.filter(isEligible).map(({ id }) => id));
     const changes: VoterChange[] = [];
-    for (const [shard, row] of shards.entries()) {
-      const desiredVoters = ledBy(row.desiredVoters, leaders[shard]);
+    for (const [groupIndex, row] of groups.entries()) {
+      const desiredVoters = ledBy(row.desiredVoters, leaders[groupIndex]);
       if (
         desiredVoters === row.desiredVoters ||
         isMoving(row) ||
-        moved.has(shard) ||
-        this.#proposed.has(shard)
+        moved.has(groupIndex) ||
+        this.#proposed.has(groupIndex)
       )
         continue;
       if (!isAtRest && able.has(row.desiredVoters[0]!)) continue;
-      changes.push({ shard, version: row.version, desiredVoters });
+      changes.push({ groupIndex, version: row.version, desiredVoters });
       if (changes.length === LEADERS_MAX) break;
     }
     return changes;
@@ -209,8 +212,8 @@ export class PlacementDriver {
 
   /** The needed moves: the last plan, if it is still valid. */
   #neededMoves(view: PlacementView): readonly Move[] {
-    const desiredLearners = view.shards.flatMap((row, shard) =>
-      row.desiredLearners.length === 0 ? [] : [[shard, row.desiredLearners]],
+    const desiredLearners = view.groups.flatMap((row, groupIndex) =>
+      row.desiredLearners.length === 0 ? [] : [[groupIndex, row.desiredLearners]],
     );
     const nodes = JSON.stringify([view.nodes, desiredLearners, view.ring.replicas]);
     const known = this.#needed;
@@ -222,16 +225,16 @@ export class PlacementDriver {
 
   /** The metadata as it will be once the proposals are applied. */
   #foreseen(metadata: PlacementInput, nowMs: number): PlacementInput {
-    const shards = metadata.shards.map((row, shard) => {
-      const proposed = this.#proposed.get(shard);
+    const groups = metadata.groups.map((row, groupIndex) => {
+      const proposed = this.#proposed.get(groupIndex);
       if (proposed === undefined) return row;
       if (proposed.version === row.version && nowMs < proposed.atMs + PROPOSAL_MS) {
         return { ...row, desiredVoters: proposed.desiredVoters };
       }
-      this.#proposed.delete(shard);
+      this.#proposed.delete(groupIndex);
       return row;
     });
-    return { ...metadata, shards };
+    return { ...metadata, groups };
   }
 
   #forget(): void {

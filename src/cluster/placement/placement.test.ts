@@ -101,7 +101,7 @@ test("a suspected node is up, and a dead one is down and later lost", () => {
   });
 });
 
-test("a removed node matters to placement while it holds shards or votes", () => {
+test("a removed node matters to placement while it holds replicas or votes", () => {
   const nodes = { ...NODES, n3: fact("c", "removed"), n4: fact("d", "removed"), n5: fact("e", "draining") };
   const driven = placementInput(metadataOf(nodes), SYSTEM, sources());
   expect(driven.nodes.map(({ id, isLeaving }) => [id, isLeaving])).toEqual([
@@ -115,8 +115,8 @@ test("a removed node matters to placement while it holds shards or votes", () =>
 test("the size of a replica is the average of its nodes, or 0 if unknown", () => {
   const loads = { n1: { shards: 4, dataBytes: 400 }, n2: { shards: 4, dataBytes: 4000 } };
   const metadata = metadataOf(NODES);
-  expect(placementInput(metadata, SYSTEM, sources({}, undefined, loads)).shards[0]!.bytes).toBe(1000);
-  expect(placementInput(metadata, SYSTEM, sources()).shards[0]!.bytes).toBe(0);
+  expect(placementInput(metadata, SYSTEM, sources({}, undefined, loads)).groups[0]!.bytes).toBe(1000);
+  expect(placementInput(metadata, SYSTEM, sources()).groups[0]!.bytes).toBe(0);
 });
 
 test("the successor of a node is its replacement", () => {

@@ -12,7 +12,7 @@ import { withoutReplaced } from "../../health/replacements.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { RingNode } from "../../placement/failure-domains.ts";
 import { groupCountFor } from "../../placement/group-count.ts";
-import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
+import { placeGroups, ringOwnership } from "../../placement/place-groups.ts";
 import { isEligible } from "../../placement/placement-node.ts";
 import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
@@ -39,7 +39,7 @@ export interface FactSources {
     loadOf(node: NodeId): Pick<NodeLoad, "shards" | "dataBytes"> | undefined;
   };
   readonly nowMs: number;
-  /** A node's shards are re-replicated after it has been down this long. */
+  /** A node's replicas are rebuilt elsewhere after it has been down this long. */
   readonly lostAfterMs: number;
   /** The nodes that a recovery has shut out. */
   readonly lost?: ReadonlySet<NodeId>;
@@ -75,7 +75,7 @@ export function createPlacement(
   const { host, membership, clock, log, limits } = deps;
   const propose = (command: SystemCommand) => host.systemReplica.proposeRaw(encodeSystemCommand(command));
   const sources = () => ({ ...deps, nowMs: clock.nowMs(), lost: membership.lost });
-  const firstShardOf = (position: number) => groupsOf(membership.metadata.shards)[position]!.shards.first;
+  const firstShardOf = (groupIndex: number) => groupsOf(membership.metadata.shards)[groupIndex]!.shards.first;
   const isLeading = () => host.systemReplica.isLeader && membership.metadata.clusterId !== "";
   const isResponsive = (node: NodeId) => deps.isConnected(node) && deps.heard.stateOf(node) === "alive";
   const driver = new PlacementDriver({
@@ -86,12 +86,12 @@ export function createPlacement(
     proposeReplicas: (changes) =>
       propose({
         kind: "changeReplicas",
-        changes: changes.map((change) => ({ ...change, shard: firstShardOf(change.shard) })),
+        changes: changes.map(({ groupIndex, ...change }) => ({ ...change, shard: firstShardOf(groupIndex) })),
       }),
     proposeSystemVoters: (voters) => propose({ kind: "systemVoters", voters }),
-    onWithdrawn: ({ shard, add: voter, remove: newcomer }) => {
+    onWithdrawn: ({ groupIndex, add: voter, remove: newcomer }) => {
       log.info("withdraws a change of voters that can't be completed", {
-        shard: firstShardOf(shard),
+        shard: firstShardOf(groupIndex),
         voter,
         newcomer,
       });
@@ -133,8 +133,8 @@ export function placementStatus(
   const { underWay, toCome, estimate } = reportOf(driven, limits);
   const members = driven.nodes.filter(({ isLeaving }) => !isLeaving);
   const owned = ringOwnership(members, metadata.settings.virtualNodes);
-  const told = ({ shard, add, remove, bytes }: ActiveMove, reason: string | null) => {
-    const range = driven.shards[shard]!.range!;
+  const told = ({ groupIndex, add, remove, bytes }: ActiveMove, reason: string | null) => {
+    const range = driven.groups[groupIndex]!.range!;
     return {
       ...shardRow(range),
       add: add ?? null,
@@ -161,7 +161,7 @@ export function moveOutlook(
   const view = placementInput(metadata, NO_MEMBERS, sources);
   const { underWay, toCome, estimate } = reportOf(view, limits);
   const countShards = (moves: readonly ActiveMove[]) =>
-    moves.reduce((sum, { shard }) => sum + widthOf(view.shards[shard]!.range!), 0);
+    moves.reduce((sum, { groupIndex }) => sum + widthOf(view.groups[groupIndex]!.range!), 0);
   return {
     underWay: countShards(underWay),
     toCome: countShards(toCome),
@@ -186,7 +186,7 @@ export function initialReplicaSets(
   const widths: number[] = [];
   for (let first = 0; first < settings.shards; first += widths.at(-1)!)
     widths.push(widthOf(evenRangeOf(first, settings.shards, count)));
-  return placeShards(count, nodes.map(ringNode), { ...settings, widths });
+  return placeGroups(count, nodes.map(ringNode), { ...settings, widths });
 }
 
 /** The input of placement. `system` are the members of the system group. */
@@ -213,7 +213,7 @@ export function placementInput(
   return {
     version,
     nodes: withReplacements(planned, nodes, currentSettings(metadata).replicas),
-    shards: groupsOf(shards).map(({ shards: range, desiredVoters, desiredLearners, current, version }) => {
+    groups: groupsOf(shards).map(({ shards: range, desiredVoters, desiredLearners, current, version }) => {
       return {
         range,
         desiredVoters,

@@ -4,8 +4,8 @@ import type { GroupReplicas } from "../../placement/plan.ts";
 
 /**
  * The shards that are moving: a desired voter has no vote yet, or a node holds a replica that it should not
- * have. The progress comes from the leader of the shard, if it has answered. The bytes are an estimate from
- * the total of the leader's node.
+ * have. The progress comes from the leader of the shard's group, if it has answered. The bytes are an
+ * estimate from the total of the leader's node.
  */
 export function movesOf(
   sets: readonly GroupReplicas[],

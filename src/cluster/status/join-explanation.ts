@@ -25,7 +25,7 @@ export function explainJoin(metadata: ClusterMetadata, placement: PlacementView,
   const choice = splitChoice(metadata, (id) => nodes.some((one) => one.id === id && one.health === "up"));
   const getsReplicas =
     choice.reason === "splitting" ||
-    placement.shards.some(({ desiredVoters }) => desiredVoters.includes(node)) ||
+    placement.groups.some(({ desiredVoters }) => desiredVoters.includes(node)) ||
     neededMoves({ ...placement, nodes }).some(({ add }) => add === node);
   const sentences = [
     ...splitSentences(metadata, choice, down),

@@ -23,7 +23,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     name: "replica-set-shrinks-while-its-new-member-waits",
     file: PLAN,
     edits: [
-      { find: "      if (waiting.has(move.shard)) continue;\n", replace: "" },
+      { find: "      if (waiting.has(move.groupIndex)) continue;\n", replace: "" },
       {
         find: '  return (node.isLeaving ? 0 : 2) + (node.health === "up" ? 1 : 0);',
         replace: '  return node.isLeaving ? 0 : node.health === "up" ? 2 : 1;',

@@ -1,6 +1,6 @@
 /**
  * A cluster reduced to which nodes are up and which replicas they hold. It carries out the driver's plan step
- * by step, as the shards' leaders would, with random delays and failures. After each step it checks that
+ * by step, as the groups' leaders would, with random delays and failures. After each step it checks that
  * limits were kept and that no change lost a majority.
  */
 import { expect } from "bun:test";
@@ -24,16 +24,16 @@ export type ClusterEvent =
   | { readonly kind: "drain" | "remove" | "kill" | "restart"; readonly node: number }
   | { readonly kind: "replace"; readonly node: number; readonly by: number }
   | { readonly kind: "pass"; readonly seconds: number }
-  /** An operator's request for one shard. */
+  /** An operator's request for one group. */
   | {
       readonly kind: "request";
       readonly action: ReplicaAction;
       readonly node: number;
-      readonly shard: number;
+      readonly groupIndex: number;
     };
 
 export interface SimulatedOptions {
-  readonly shards: number;
+  readonly groups: number;
   readonly replicas: number;
   readonly limits: MoveLimits;
   /** A random number from 0 to 99; 0 means that nothing fails. */
@@ -51,7 +51,7 @@ interface SimulatedNode {
   replacement: NodeId | undefined;
 }
 
-interface SimulatedShard {
+interface SimulatedGroup {
   desiredVoters: NodeId[];
   desiredLearners: readonly NodeId[];
   promoted: readonly NodeId[];
@@ -74,7 +74,7 @@ export class SimulatedPlacement {
   copiesStarted = 0;
   readonly #options: SimulatedOptions;
   readonly #nodes: SimulatedNode[] = [];
-  #shards: SimulatedShard[] = [];
+  #groups: SimulatedGroup[] = [];
   #budget = 0;
   #isStarted = false;
   #isHealed = false;
@@ -86,16 +86,16 @@ export class SimulatedPlacement {
   get view(): PlacementView {
     return {
       nodes: this.#nodes.map((node) => this.#planNode(node)),
-      shards: this.#shards.map(({ desiredVoters, desiredLearners, reported, bytes }) => {
+      groups: this.#groups.map(({ desiredVoters, desiredLearners, reported, bytes }) => {
         return { desiredVoters, desiredLearners, current: reported, bytes };
       }),
       ring: { virtualNodes: 20, replicas: this.#options.replicas },
     };
   }
 
-  /** Places the first replicas of every shard. */
+  /** Places the first replicas of every group. */
   placeAll(): void {
-    this.#shards = Array.from({ length: this.#options.shards }, (_, shard) => ({
+    this.#groups = Array.from({ length: this.#options.groups }, (_, groupIndex) => ({
       desiredVoters: [],
       desiredLearners: [],
       promoted: [],
@@ -103,13 +103,14 @@ export class SimulatedPlacement {
       outgoing: [],
       learners: new Map(),
       reported: { voters: [], outgoing: [], learners: [] },
-      bytes: 50 + (shard % 3) * 100,
+      bytes: 50 + (groupIndex % 3) * 100,
       wasStopped: false,
     }));
-    for (const { shard, add } of neededMoves(this.view)) this.#shards[shard]!.desiredVoters.push(add!);
-    for (const shard of this.#shards) {
-      shard.voters = [...shard.desiredVoters];
-      this.#report(shard);
+    for (const { groupIndex, add } of neededMoves(this.view))
+      this.#groups[groupIndex]!.desiredVoters.push(add!);
+    for (const group of this.#groups) {
+      group.voters = [...group.desiredVoters];
+      this.#report(group);
     }
     this.#isStarted = true;
   }
@@ -134,7 +135,7 @@ export class SimulatedPlacement {
         for (let second = 0; second < event.seconds; second++) this.#second();
         break;
       case "kill":
-        // No plan can help a shard that has lost its majority for good.
+        // No plan can help a group that has lost its majority for good.
         if (this.#canLose(event.node)) this.#node(event.node).isUp = false;
         break;
       case "restart":
@@ -147,37 +148,37 @@ export class SimulatedPlacement {
         const stay = this.#nodes.filter(({ isLeaving, id }) => !isLeaving && id !== node.id);
         if (node.isLeaving || stay.length === 0 || !this.#isStarted) return;
         node.isLeaving = true;
-        for (const shard of this.#shards)
-          shard.desiredLearners = shard.desiredLearners.filter((id) => id !== node.id);
+        for (const group of this.#groups)
+          group.desiredLearners = group.desiredLearners.filter((id) => id !== node.id);
         if (event.kind === "replace") node.replacement = this.#node(event.by).id;
         break;
       }
       case "request":
-        if (this.#isStarted) this.#request(event.action, this.#node(event.node).id, event.shard);
+        if (this.#isStarted) this.#request(event.action, this.#node(event.node).id, event.groupIndex);
     }
   }
 
   /** No request may make a set smaller than it was or should be, or leave it without a live majority. */
   #request(action: ReplicaAction, node: NodeId, at: number): void {
     const { view } = this;
-    const plan = planRequest(view, { action, node, shard: at % this.#shards.length });
+    const plan = planRequest(view, { action, node, groupIndex: at % this.#groups.length });
     if (plan.kind !== "changes") return;
-    for (const { shard: number, desiredVoters, desiredLearners, promoted } of plan.changes) {
-      const shard = this.#shards[number]!;
+    for (const { groupIndex, desiredVoters, desiredLearners, promoted } of plan.changes) {
+      const group = this.#groups[groupIndex]!;
       expect(new Set(desiredVoters).size).toBe(desiredVoters.length);
       expect(desiredVoters.length).toBeGreaterThanOrEqual(
-        Math.min(this.#options.replicas, shard.desiredVoters.length),
+        Math.min(this.#options.replicas, group.desiredVoters.length),
       );
-      if (desiredVoters.join() !== shard.desiredVoters.join()) {
-        expect([this.#hasMajority(shard.reported.voters), this.#hasMajority(desiredVoters)]).toEqual([
+      if (desiredVoters.join() !== group.desiredVoters.join()) {
+        expect([this.#hasMajority(group.reported.voters), this.#hasMajority(desiredVoters)]).toEqual([
           true,
           true,
         ]);
-        shard.wasStopped = true;
+        group.wasStopped = true;
       }
-      shard.desiredVoters = [...desiredVoters];
-      shard.desiredLearners = desiredLearners;
-      shard.promoted = promoted;
+      group.desiredVoters = [...desiredVoters];
+      group.desiredLearners = desiredLearners;
+      group.promoted = promoted;
     }
   }
 
@@ -198,10 +199,10 @@ export class SimulatedPlacement {
   /** Runs until no replica moves any more, at most `seconds`. Returns how long that took. */
   settle(seconds: number): number {
     for (let second = 0; second < seconds; second++) {
-      const isAtRest = this.#shards.every((shard) => {
-        const current = this.#truth(shard);
-        const desiredLearners = shard.desiredLearners.filter((id) => !shard.desiredVoters.includes(id));
-        return !isMoving({ ...shard, current }) && desiredLearners.length === current.learners.length;
+      const isAtRest = this.#groups.every((group) => {
+        const current = this.#truth(group);
+        const desiredLearners = group.desiredLearners.filter((id) => !group.desiredVoters.includes(id));
+        return !isMoving({ ...group, current }) && desiredLearners.length === current.learners.length;
       });
       if (isAtRest && nextMoves(this.view, this.#options.limits).length === 0 && this.#allSeen())
         return second;
@@ -220,8 +221,8 @@ export class SimulatedPlacement {
     const domains = new FailureDomains(useful);
     const loads = new Array<number>(useful.length).fill(0);
     // Sets with requested learners are the best only among the other nodes.
-    const isFree = this.#shards.every(({ desiredLearners }) => desiredLearners.length === 0);
-    for (const { voters, desiredLearners, learners } of this.#shards) {
+    const isFree = this.#groups.every(({ desiredLearners }) => desiredLearners.length === 0);
+    for (const { voters, desiredLearners, learners } of this.#groups) {
       expect([...learners.keys()].sort()).toEqual(
         desiredLearners.filter((id) => !voters.includes(id)).sort(),
       );
@@ -246,7 +247,7 @@ export class SimulatedPlacement {
       }
     }
     if (!isFree) return;
-    for (const [place, share] of replicaShares(domains, this.#shards.length, size).entries()) {
+    for (const [place, share] of replicaShares(domains, this.#groups.length, size).entries()) {
       expect(loads[place]!).toBeGreaterThanOrEqual(shareOf(share).low);
       expect(loads[place]!).toBeLessThanOrEqual(shareOf(share).high);
     }
@@ -279,25 +280,25 @@ export class SimulatedPlacement {
     const lost = this.#node(at).id;
     const survives = (set: readonly NodeId[]) =>
       set.length === 0 || 2 * set.filter((id) => id !== lost && this.#isUp(id)).length > set.length;
-    return this.#shards.every(({ voters, outgoing }) => survives(voters) && survives(outgoing));
+    return this.#groups.every(({ voters, outgoing }) => survives(voters) && survives(outgoing));
   }
 
-  #truth({ voters, outgoing, learners }: SimulatedShard) {
+  #truth({ voters, outgoing, learners }: SimulatedGroup) {
     return { voters, outgoing, learners: [...learners.keys()] };
   }
 
-  #report(shard: SimulatedShard): void {
-    const { voters, outgoing, learners } = this.#truth(shard);
-    shard.reported = { voters: [...voters], outgoing: [...outgoing], learners };
-    shard.promoted = shard.promoted.filter((id) => shard.desiredVoters.includes(id));
-    shard.desiredLearners = shard.desiredLearners.filter(
-      (id) => !(shard.promoted.includes(id) && voters.includes(id)),
+  #report(group: SimulatedGroup): void {
+    const { voters, outgoing, learners } = this.#truth(group);
+    group.reported = { voters: [...voters], outgoing: [...outgoing], learners };
+    group.promoted = group.promoted.filter((id) => group.desiredVoters.includes(id));
+    group.desiredLearners = group.desiredLearners.filter(
+      (id) => !(group.promoted.includes(id) && voters.includes(id)),
     );
   }
 
   #allSeen(): boolean {
-    return this.#shards.every(
-      (shard) => JSON.stringify(shard.reported) === JSON.stringify(this.#truth(shard)),
+    return this.#groups.every(
+      (group) => JSON.stringify(group.reported) === JSON.stringify(this.#truth(group)),
     );
   }
 
@@ -308,10 +309,10 @@ export class SimulatedPlacement {
   #second(): void {
     for (const node of this.#nodes) if (!node.isUp) node.downSeconds++;
     this.#drive();
-    for (const shard of this.#shards) {
-      if (!this.#hasMajority(shard.voters) || !this.#hasMajority(shard.outgoing)) continue;
-      if (!this.#fails(30)) this.#stepTowardsDesired(shard);
-      if (!this.#fails(20)) this.#report(shard);
+    for (const group of this.#groups) {
+      if (!this.#hasMajority(group.voters) || !this.#hasMajority(group.outgoing)) continue;
+      if (!this.#fails(30)) this.#stepTowardsDesired(group);
+      if (!this.#fails(20)) this.#report(group);
     }
   }
 
@@ -321,18 +322,18 @@ export class SimulatedPlacement {
     this.#budget = Math.min(limits.bytesPerSecond, this.#budget + limits.bytesPerSecond);
     for (const move of nextMoves(this.view, limits, this.#budget)) {
       if (this.#fails(10)) return;
-      const shard = this.#shards[move.shard]!;
+      const group = this.#groups[move.groupIndex]!;
       expect(new Set([move.add, move.remove]).size).toBe(2);
-      expect(isMoving({ ...shard, current: shard.reported })).toBe(move.reason === "stop");
-      if (move.add !== undefined) expect(shard.desiredVoters).not.toContain(move.add);
-      if (move.remove !== undefined) expect(shard.desiredVoters).toContain(move.remove);
-      const couldDecide = this.#hasMajority(shard.reported.voters);
-      shard.desiredVoters = afterMove(shard.desiredVoters, move);
+      expect(isMoving({ ...group, current: group.reported })).toBe(move.reason === "stop");
+      if (move.add !== undefined) expect(group.desiredVoters).not.toContain(move.add);
+      if (move.remove !== undefined) expect(group.desiredVoters).toContain(move.remove);
+      const couldDecide = this.#hasMajority(group.reported.voters);
+      group.desiredVoters = afterMove(group.desiredVoters, move);
       // Both the current and the desired set can decide, unless the move returns to the current set.
       if (move.reason !== "stop")
-        expect([couldDecide, this.#hasMajority(shard.desiredVoters)]).toEqual([true, true]);
-      else expect(shard.reported.voters).not.toContain(move.remove!);
-      shard.wasStopped = move.reason === "stop";
+        expect([couldDecide, this.#hasMajority(group.desiredVoters)]).toEqual([true, true]);
+      else expect(group.reported.voters).not.toContain(move.remove!);
+      group.wasStopped = move.reason === "stop";
       if (move.reason === "stop" || move.add === undefined) continue;
       expect(this.#budget).toBeGreaterThan(0);
       this.#budget -= move.bytes;
@@ -345,11 +346,11 @@ export class SimulatedPlacement {
     const { limits } = this.#options;
     const received = new Map<NodeId, number[]>();
     let copies = 0;
-    for (const shard of this.#shards) {
-      if (shard.wasStopped) continue;
-      const joining = joiningNodesOf({ ...shard, current: shard.reported });
+    for (const group of this.#groups) {
+      if (group.wasStopped) continue;
+      const joining = joiningNodesOf({ ...group, current: group.reported });
       copies += Math.min(1, joining.length);
-      for (const id of joining) received.set(id, [...(received.get(id) ?? []), shard.bytes]);
+      for (const id of joining) received.set(id, [...(received.get(id) ?? []), group.bytes]);
     }
     expect(copies).toBeLessThanOrEqual(limits.moves);
     for (const bytes of received.values()) {
@@ -359,29 +360,29 @@ export class SimulatedPlacement {
     }
   }
 
-  /** What the shard's leader does in a second: one step towards the desired replicas. */
-  #stepTowardsDesired(shard: SimulatedShard): void {
-    const { desiredVoters, desiredLearners, voters, learners } = shard;
-    if (shard.outgoing.length > 0) {
-      shard.outgoing = [];
+  /** What the group's leader does in a second: one step towards the desired replicas. */
+  #stepTowardsDesired(group: SimulatedGroup): void {
+    const { desiredVoters, desiredLearners, voters, learners } = group;
+    if (group.outgoing.length > 0) {
+      group.outgoing = [];
       return;
     }
     for (const id of learners.keys()) {
       if (!desiredVoters.includes(id) && !desiredLearners.includes(id)) learners.delete(id);
     }
     for (const id of desiredLearners)
-      if (!voters.includes(id) && !learners.has(id)) learners.set(id, shard.bytes);
+      if (!voters.includes(id) && !learners.has(id)) learners.set(id, group.bytes);
     const joining = desiredVoters.filter((id) => !voters.includes(id));
     if (joining.length === 0 && voters.length === desiredVoters.length) return;
     for (const id of joining) {
-      if (!learners.has(id)) learners.set(id, shard.bytes);
+      if (!learners.has(id)) learners.set(id, group.bytes);
       else if (this.#isUp(id)) learners.set(id, Math.max(0, learners.get(id)! - 60));
     }
     if (joining.some((id) => learners.get(id)! > 0 || !this.#isUp(id))) return;
     // A leader proposes no change that it could not commit.
     if (!this.#hasMajority(desiredVoters)) return;
-    shard.outgoing = voters;
-    shard.voters = [...desiredVoters];
+    group.outgoing = voters;
+    group.voters = [...desiredVoters];
     for (const id of joining) learners.delete(id);
     // A demoted voter has all data.
     for (const id of desiredLearners)

@@ -4,7 +4,7 @@ import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { FailureDomains, type RingNode } from "./failure-domains.ts";
 import { HashRing } from "./hash-ring.ts";
-import { placeShards, ringOwnership } from "./place-shards.ts";
+import { placeGroups, ringOwnership } from "./place-groups.ts";
 import { replicaShares, shareOf } from "./shares.ts";
 
 const seed = testSeed("ring.test.ts");
@@ -42,28 +42,28 @@ function loadsOf(sets: Sets, nodes: readonly RingNode[]): number[] {
 
 /** The new members of each set. */
 function arrivals(before: Sets, after: Sets): NodeId[] {
-  return after.flatMap((set, shard) => set.filter((id) => !before[shard]!.includes(id)));
+  return after.flatMap((set, group) => set.filter((id) => !before[group]!.includes(id)));
 }
 
 describe("equal nodes", () => {
-  test("from 3 to 100 of them hold their share, rounded up or down, for any number of shards", () => {
+  test("from 3 to 100 of them hold their share, rounded up or down, for any number of groups", () => {
     const cluster = fc.record({
       nodes: fc.integer({ min: 3, max: 100 }),
-      shards: fc.integer({ min: 256, max: 1024 }),
+      groups: fc.integer({ min: 256, max: 1024 }),
     });
     fc.assert(
-      fc.property(cluster, ({ nodes, shards }) => {
+      fc.property(cluster, ({ nodes, groups }) => {
         const all = alike(nodes);
-        const sets = placeShards(shards, all, OPTIONS);
+        const sets = placeGroups(groups, all, OPTIONS);
         const loads = loadsOf(sets, all);
-        expect(Math.max(...loads)).toBe(Math.ceil((3 * shards) / nodes));
-        expect(Math.min(...loads)).toBe(Math.floor((3 * shards) / nodes));
+        expect(Math.max(...loads)).toBe(Math.ceil((3 * groups) / nodes));
+        expect(Math.min(...loads)).toBe(Math.floor((3 * groups) / nodes));
         for (const set of sets) expect(new Set(set).size).toBe(3);
         const firsts = loadsOf(
           sets.map((set) => set.slice(0, 1)),
           all,
         );
-        expect(Math.max(...firsts)).toBe(Math.ceil(shards / nodes));
+        expect(Math.max(...firsts)).toBe(Math.ceil(groups / nodes));
       }),
       { seed, numRuns },
     );
@@ -72,25 +72,25 @@ describe("equal nodes", () => {
   test("a join moves only the new node's share, and a leave little more than the node held", () => {
     const cluster = fc.record({
       nodes: fc.integer({ min: 4, max: 60 }),
-      shards: fc.integer({ min: 64, max: 512 }),
+      groups: fc.integer({ min: 64, max: 512 }),
       // Several steps in a row, so that the sets are not always fresh from the ring.
       steps: fc.array(fc.tuple(fc.boolean(), fc.nat(1000)), { minLength: 1, maxLength: 8 }),
     });
     fc.assert(
-      fc.property(cluster, ({ nodes, shards, steps }) => {
+      fc.property(cluster, ({ nodes, groups, steps }) => {
         let all = alike(nodes);
-        let sets = placeShards(shards, all, OPTIONS);
+        let sets = placeGroups(groups, all, OPTIONS);
         for (const [step, [joins, chosen]] of steps.entries()) {
           const leaver = joins || all.length <= 4 ? undefined : all[chosen % all.length]!.id;
           all = leaver === undefined ? [...all, node(`new${step}`)] : all.filter(({ id }) => id !== leaver);
-          const after = placeShards(shards, all, OPTIONS, sets);
+          const after = placeGroups(groups, all, OPTIONS, sets);
           const moved = arrivals(sets, after);
           const held = sets.flat().filter((id) => id === leaver).length;
-          const ideal = leaver === undefined ? (3 * shards) / all.length : held;
+          const ideal = leaver === undefined ? (3 * groups) / all.length : held;
           const most = leaver === undefined ? Math.ceil(ideal) : Math.max(ideal + 2, 1.05 * ideal);
           expect(moved.length).toBeLessThanOrEqual(most);
           if (leaver === undefined) expect(moved.filter((id) => id !== `new${step}`)).toEqual([]);
-          expect(Math.max(...loadsOf(after, all))).toBe(Math.ceil((3 * shards) / all.length));
+          expect(Math.max(...loadsOf(after, all))).toBe(Math.ceil((3 * groups) / all.length));
           sets = after;
         }
       }),
@@ -99,14 +99,14 @@ describe("equal nodes", () => {
   });
 
   test("all hold everything while there are fewer nodes than replicas", () => {
-    expect(placeShards(2, alike(0), OPTIONS)).toEqual([[], []]);
+    expect(placeGroups(2, alike(0), OPTIONS)).toEqual([[], []]);
     for (const count of [1, 2, 3]) {
-      for (const set of placeShards(8, alike(count), OPTIONS))
+      for (const set of placeGroups(8, alike(count), OPTIONS))
         expect([...set].sort()).toEqual(alike(count).map(({ id }) => id));
     }
     // A second and a third node join the sets and replace no member.
-    const one = placeShards(8, alike(1), OPTIONS);
-    expect(placeShards(8, alike(3), OPTIONS, one).map((set) => set[0])).toEqual(one.map((set) => set[0]!));
+    const one = placeGroups(8, alike(1), OPTIONS);
+    expect(placeGroups(8, alike(3), OPTIONS, one).map((set) => set[0])).toEqual(one.map((set) => set[0]!));
   });
 });
 
@@ -117,8 +117,8 @@ describe("labelled nodes", () => {
         labelled,
         fc.integer({ min: 1, max: 5 }),
         fc.integer({ min: 1, max: 64 }),
-        (nodes, replicas, shards) => {
-          const sets = placeShards(shards, nodes, { ...OPTIONS, replicas });
+        (nodes, replicas, groups) => {
+          const sets = placeGroups(groups, nodes, { ...OPTIONS, replicas });
           for (const set of sets)
             expect(spreadOf(set, nodes)).toEqual(bestSpread(nodes, Math.min(replicas, nodes.length)));
         },
@@ -133,14 +133,14 @@ describe("labelled nodes", () => {
         labelled,
         fc.integer({ min: 1, max: 4 }),
         fc.integer({ min: 8, max: 256 }),
-        (nodes, replicas, shards) => {
+        (nodes, replicas, groups) => {
           const size = Math.min(replicas, nodes.length);
-          const shares = replicaShares(new FailureDomains(nodes), shards, size);
-          expect(shares.reduce((sum, share) => sum + share, 0)).toBeCloseTo(size * shards, 4);
-          expect(Math.max(...shares)).toBeLessThanOrEqual(shards + 1e-6);
+          const shares = replicaShares(new FailureDomains(nodes), groups, size);
+          expect(shares.reduce((sum, share) => sum + share, 0)).toBeCloseTo(size * groups, 4);
+          expect(Math.max(...shares)).toBeLessThanOrEqual(groups + 1e-6);
           const sorted = [...nodes].sort((a, b) => (a.id < b.id ? -1 : 1));
-          const sharesOfSorted = replicaShares(new FailureDomains(sorted), shards, size);
-          const loads = loadsOf(placeShards(shards, nodes, { ...OPTIONS, replicas }), sorted);
+          const sharesOfSorted = replicaShares(new FailureDomains(sorted), groups, size);
+          const loads = loadsOf(placeGroups(groups, nodes, { ...OPTIONS, replicas }), sorted);
           for (const [at, load] of loads.entries()) {
             const { low, high } = shareOf(sharesOfSorted[at]!);
             expect(load).toBeGreaterThanOrEqual(low);
@@ -156,12 +156,12 @@ describe("labelled nodes", () => {
     fc.assert(
       fc.property(labelled, labelled, fc.integer({ min: 1, max: 4 }), (before, after, replicas) => {
         const options = { ...OPTIONS, replicas };
-        const previous = placeShards(48, before, options);
-        const sets = placeShards(48, after, options, previous);
+        const previous = placeGroups(48, before, options);
+        const sets = placeGroups(48, after, options, previous);
         for (const set of sets)
           expect(spreadOf(set, after)).toEqual(bestSpread(after, Math.min(replicas, after.length)));
-        expect(placeShards(48, after, options, sets)).toEqual(sets);
-        expect(placeShards(48, [...after].reverse(), options, sets)).toEqual(sets);
+        expect(placeGroups(48, after, options, sets)).toEqual(sets);
+        expect(placeGroups(48, [...after].reverse(), options, sets)).toEqual(sets);
       }),
       { seed, numRuns },
     );
@@ -173,7 +173,7 @@ describe("labelled nodes", () => {
       ...["b1", "b2"].map((id) => node(id, { zone: "b" })),
       ...["c1", "c2", "c3"].map((id) => node(id, { zone: "c" })),
     ];
-    const loads = loadsOf(placeShards(60, nodes, OPTIONS), nodes);
+    const loads = loadsOf(placeGroups(60, nodes, OPTIONS), nodes);
     expect(loads[0]).toBe(60);
     for (const load of loads.slice(1, 3)) expect(Math.abs(load - 30)).toBeLessThanOrEqual(0);
     for (const load of loads.slice(3)) expect(Math.abs(load - 20)).toBeLessThanOrEqual(0);
@@ -181,7 +181,7 @@ describe("labelled nodes", () => {
 
   test("a node with twice the weight holds twice as much", () => {
     const nodes = [...alike(9), node("big", { weight: 2 })];
-    const loads = loadsOf(placeShards(512, nodes, OPTIONS), nodes);
+    const loads = loadsOf(placeGroups(512, nodes, OPTIONS), nodes);
     expect(loads[9]! / (1536 / 11)).toBeWithin(2 / 1.1 - 0.02, 2 * 1.1 + 0.02);
   });
 });
@@ -219,18 +219,18 @@ describe("a closed node", () => {
   test("keeps its replicas and gets none, and the others are balanced without it", () => {
     const a = Array.from({ length: 6 }, (_, i) => node(`a${i}`, { zone: "a" }));
     const b = [node("b1", { zone: "b", isClosed: true }), node("b2", { zone: "b", isClosed: true })];
-    const before = placeShards(
+    const before = placeGroups(
       60,
       [...a, ...b.slice(0, 1).map((each) => ({ ...each, isClosed: false }))],
       OPTIONS,
     );
-    const sets = placeShards(60, [...a, ...b], OPTIONS, before);
+    const sets = placeGroups(60, [...a, ...b], OPTIONS, before);
     expect(sets).toEqual(before);
     // Every set could be spread better if that zone were up.
-    const onlyA = placeShards(60, a.slice(0, 5), OPTIONS);
-    const joined = placeShards(60, [...a, ...b], OPTIONS, onlyA);
+    const onlyA = placeGroups(60, a.slice(0, 5), OPTIONS);
+    const joined = placeGroups(60, [...a, ...b], OPTIONS, onlyA);
     expect(loadsOf(joined, [...a, ...b])).toEqual([30, 30, 30, 30, 30, 30, 0, 0]);
-    expect(placeShards(2, [...a.slice(0, 1), ...b], OPTIONS)).toEqual(
+    expect(placeGroups(2, [...a.slice(0, 1), ...b], OPTIONS)).toEqual(
       [["a0"], ["a0"]].map((set) => set.map(nodeId)),
     );
   });
@@ -250,10 +250,10 @@ describe("the hash ring", () => {
   test("decides the place of most replicas", () => {
     const nodes = alike(12);
     const points = new HashRing(nodes, 150);
-    const sets = placeShards(512, nodes, OPTIONS);
+    const sets = placeGroups(512, nodes, OPTIONS);
     let first = 0;
-    for (const [shard, set] of sets.entries()) {
-      const ranks = points.ranks(shard);
+    for (const [group, set] of sets.entries()) {
+      const ranks = points.ranks(group);
       for (const id of set) if (ranks[nodes.findIndex((other) => other.id === id)]! < 3) first++;
     }
     // By chance alone it would be a quarter.

@@ -1,5 +1,5 @@
 /**
- * Chooses the nodes of every shard. Each shard prefers the nodes that follow it on the hash ring
+ * Chooses the nodes of every group. Each group prefers the nodes that follow it on the hash ring
  * (`hash-ring.ts`). Three rules come before that, in this order:
  *
  * 1. A set's members are on as many hosts, and then in as many zones, as possible (`failure-domains.ts`).
@@ -34,16 +34,16 @@ export interface RingOptions {
 export const VIRTUAL_NODES = 150;
 
 /**
- * The replica sets of `shards` shards, by shard. `previous` are the current sets, which may name former
- * nodes. The result differs from them as little as possible, and using the result as `previous` changes
- * nothing. The same input gives the same result on every node, in any order of `nodes`.
+ * The replica sets of `groupCount` groups, by group index. `previous` are the current sets, which may name
+ * former nodes. The result differs from them as little as possible, and using the result as `previous`
+ * changes nothing. The same input gives the same result on every node, in any order of `nodes`.
  *
- * The first member of a set should lead the shard. In new sets these leaders are balanced like the replicas.
- * A node that replaces another takes its place in the order. A node that is `avoided` for a shard is used
+ * The first member of a set should lead the group. In new sets these leaders are balanced like the replicas.
+ * A node that replaces another takes its place in the order. A node that is `avoided` for a group is used
  * only if the set would have too few members otherwise.
  */
-export function placeShards(
-  shards: number,
+export function placeGroups(
+  groupCount: number,
   nodes: readonly RingNode[],
   options: RingOptions,
   previous: readonly (readonly NodeId[])[] = [],
@@ -58,7 +58,7 @@ export function placeShards(
     nodes.every(({ weight }) => weight > 0),
     "every node has a weight above 0",
   );
-  const sets = Array.from({ length: shards }, (_, shard) => placesIn(previous[shard] ?? [], placeOf));
+  const sets = Array.from({ length: groupCount }, (_, group) => placesIn(previous[group] ?? [], placeOf));
   if (nodes.length === 0) return sets.map(() => []);
   const isNew = sets.map((set) => set.length === 0);
   const size = Math.min(replicas, nodes.length);
@@ -68,11 +68,11 @@ export function placeShards(
   placement.spread();
   placement.balance(widths);
   const named = placement.sets.map((set) => set.map((node) => sorted[node]!.id));
-  return named.some((_, shard) => isNew[shard]) ? withLeaders(named, sorted, isNew, widths) : named;
+  return named.some((_, group) => isNew[group]) ? withLeaders(named, sorted, isNew, widths) : named;
 }
 
 /**
- * `sets` with the right number of members, and otherwise unchanged. `avoided` lists, by shard, the nodes that
+ * `sets` with the right number of members, and otherwise unchanged. `avoided` lists, by group, the nodes that
  * are used only if no other is left. `stays` keeps all its places.
  */
 export function resizedSets(
@@ -103,13 +103,13 @@ function withLeaders(
   isNew: readonly boolean[],
   widths: readonly number[],
 ): readonly (readonly NodeId[])[] {
-  const shards = sets.map((voters, shard) => ({ voters, preferred: isNew[shard] ? undefined : voters[0] }));
+  const groups = sets.map((voters, group) => ({ voters, preferred: isNew[group] ? undefined : voters[0] }));
   const leaders = preferredLeaders(
-    shards,
+    groups,
     nodes.map((node) => ({ ...node, mayLead: true })),
     widths,
   );
-  return sets.map((set, shard) => (isNew[shard] ? ledBy(set, leaders[shard]) : set));
+  return sets.map((set, group) => (isNew[group] ? ledBy(set, leaders[group]) : set));
 }
 
 /** The part of the ring that each node owns; the parts add up to 1. */
