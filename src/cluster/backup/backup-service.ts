@@ -45,7 +45,7 @@ const RECORDS_PER_PAGE = 500;
 const RECORD_BYTES_MAX = CLIENT_FRAME_BYTES_MAX - 1024;
 const FIRST_KEY = new Uint8Array(0);
 const LEADERSHIP_CHECK: Exists = { kind: "exists", key: FIRST_KEY, consistency: "linearizable" };
-const NO_LEADER = errorResponse("UNAVAILABLE", "this node does not know the leader of the shard; try again");
+const NO_LEADER = errorResponse("UNAVAILABLE", "this node knows no leader of the shard; try again");
 const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderless keyspaces; try again");
 
 export class BackupService {

@@ -60,7 +60,7 @@ export interface Proposal {
 
 const NO_LEADER = errorResponse(
   "UNAVAILABLE",
-  "this node does not know the leader of the system group; try again, or ask another node",
+  "this node knows no leader of the system group; try again, or ask another node",
 );
 const HANDING_OVER = errorResponse(
   "UNAVAILABLE",
