@@ -371,6 +371,42 @@ test.each([1, 4])(
   },
 );
 
+test("--since reads one backup of an archive, and names the time for the next", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  await client.command(["MSET", "early", "old", "late", "old", "renamed", "old"]);
+  await using following = followBackup(node.addresses, store, "--snapshot-every", "4s");
+  await untilCurrent(store);
+  const sinceMs = await moment();
+  await client.delete("early");
+  const trimmed = "redis.call('XADD', KEYS[1], 'MAXLEN', 1, '*', 'f', 'v') redis.call('DEL', KEYS[1])";
+  await client.command(["XADD", "stream", "*", "f", "v"]);
+  await client.command(["EVAL", trimmed, 1, "stream"]);
+  const deletedMs = await moment();
+  await eventually(
+    "the next backup has begun",
+    60_000,
+    async () => (await findBackup(store)).fromMs > deletedMs,
+  );
+  await untilCurrent(store);
+  await client.put("late", "new");
+  await client.command(["RENAME", "renamed", "final"]);
+  await client.delete("late");
+  await untilCurrent(store);
+  await following[Symbol.asyncDispose]();
+  for (let nextMs: number | undefined = sinceMs; nextMs !== undefined; ) {
+    const fromMs = nextMs;
+    nextMs = undefined;
+    const warn = (text: string): void => {
+      nextMs = Date.parse(/--since (\S+)$/.exec(text)![1]!);
+    };
+    await restored(store, client, { sinceMs: fromMs, isOnlyMissing: true }, { ...testJob(), warn });
+  }
+  expect(Object.keys(await stateOf(client, "")).sort()).toEqual(["early", "final", "late", "stream"]);
+  expect(await client.getText("late")).toBe("new");
+});
+
 /** A command for each way in which the importer writes. The large collections take several chunks. */
 function creations(prefix: string): CommandArgument[][] {
   const sized = (size: string, count: number): CommandArgument[][] => {

@@ -5,9 +5,13 @@ import { CommandProcess } from "./command-process.ts";
 import { eventually } from "./eventually.ts";
 
 /** Runs `flotilla backup --follow` in a process of its own. */
-export function followBackup(addresses: readonly string[], { location }: BackupStore): AsyncDisposable {
+export function followBackup(
+  addresses: readonly string[],
+  { location }: BackupStore,
+  ...flags: string[]
+): AsyncDisposable {
   const args = ["--addr", addresses.join(), "backup", location, "--follow", "--interval", "200ms"];
-  const following = new CommandProcess([process.execPath, CLI, ...args], location);
+  const following = new CommandProcess([process.execPath, CLI, ...args, ...flags], location);
   return { [Symbol.asyncDispose]: () => following.kill() };
 }
 

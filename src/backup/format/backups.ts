@@ -102,6 +102,16 @@ async function latestOf(newest: Backup, older: readonly BackupStore[]): Promise<
   return latest;
 }
 
+/** The earliest other archive that continues beyond the end of `backup`. */
+export async function successorOf(source: BackupStore, backup: Backup): Promise<Backup | undefined> {
+  for (const directory of (await backupDirectories(source)).toReversed()) {
+    const other = await openIfReadable(directory);
+    if (typeof other === "string" || !isFollowed(other)) continue;
+    if (other.fromMs > backup.fromMs && other.untilMs > backup.untilMs) return other;
+  }
+  return undefined;
+}
+
 export async function noBackupIn(source: BackupStore): Promise<JobError> {
   const isEmpty = (await source.list()).length === 0;
   const finding = isEmpty ? "it does not exist or is empty" : `no ${MANIFEST_FILE} was found`;

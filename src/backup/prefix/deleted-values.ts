@@ -6,6 +6,9 @@ import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { concatBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ScratchEntry, ScratchMap } from "./scratch-file.ts";
 
+/** Events that a command may report without a mutation, and that never mean the removal of a last element. */
+const NOT_EMPTYING: ReadonlySet<string> = new Set(["expire", "persist", "hexpire", "xtrim"]);
+
 export class DeletedValues {
   /**
    * By shard and key: the value before the first deletion. A later deletion removes only what was written
@@ -15,7 +18,7 @@ export class DeletedValues {
   readonly #values: ScratchMap;
   /** The deletions of the current record. */
   #pending: (readonly [name: Uint8Array, entry: ScratchEntry])[] = [];
-  /** The name of the previous key of the record, if its mutation was only a notification. */
+  /** The name of the previous key of the record, if its mutation reported that elements were removed. */
   #notified: Uint8Array | undefined;
 
   /** `values` holds the current values of the replay. */
@@ -39,7 +42,7 @@ export class DeletedValues {
         entry?.isCollection && this.#notified !== undefined && equalBytes(this.#notified, name);
       if (entry !== undefined && !isEmptied) this.#pending.push([name, entry]);
     }
-    this.#notified = mutation.kind === "notify" ? name : undefined;
+    this.#notified = mutation.kind === "notify" && !NOT_EMPTYING.has(mutation.event) ? name : undefined;
   }
 
   /** A key that one record deletes and writes again was replaced, not deleted. */

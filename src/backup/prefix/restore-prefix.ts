@@ -15,7 +15,7 @@ import type { KeyItem, KeyspaceItem } from "../../transfer/items.ts";
 import { type Job, JobError } from "../../transfer/job.ts";
 import type { Refusals } from "../../transfer/refusals.ts";
 import { retrying } from "../../transfer/retries.ts";
-import { formatTime } from "../format/backups.ts";
+import { formatTime, successorOf } from "../format/backups.ts";
 import { catalogUntil, endOfChanges } from "../restore/moment.ts";
 import { withoutEffect } from "../restore/restore.ts";
 import type { BackupStore } from "../store/store.ts";
@@ -145,8 +145,15 @@ async function prepare(
     job.warn(
       `this covers only the keyspace ${name}; repeat the command with --keyspace for ${others.join(", ")}`,
     );
-  // Without an end, a key that the archive still has but the cluster lacks was deleted in the period too.
-  const deleted = sinceMs === undefined ? undefined : { sinceMs, isOnly: wantedMs !== undefined };
+  const successor =
+    sinceMs === undefined || wantedMs !== undefined ? undefined : await successorOf(source, backup);
+  if (successor !== undefined)
+    job.warn(
+      `the backup ${backup.manifest.id} has the deletions until ${formatTime(backup.untilMs)}; for later ones, repeat the command with --since ${formatTime(successor.fromMs)}`,
+    );
+  // If the period lasts until now, a key that the archive still has but the cluster lacks was deleted too.
+  const isOnly = wantedMs !== undefined || successor !== undefined;
+  const deleted = sinceMs === undefined ? undefined : { sinceMs, isOnly };
   const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix, deleted };
   let untilMs = wantedMs ?? backup.untilMs;
   let keys: Keys;
