@@ -21,7 +21,8 @@ import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./
 
 /**
  * Makes a group delete the keys of dropped keyspaces: those whose id is below `next` and not in `live`.
- * `drops` counts all keyspaces that the cluster has ever dropped. Clients cannot send this command.
+ * `drops` counts all keyspaces ever dropped, which lets a group ignore an outdated command. Clients cannot
+ * send this command.
  */
 export interface KeepKeyspaces {
   readonly kind: "keepKeyspaces";
@@ -32,7 +33,8 @@ export interface KeepKeyspaces {
 }
 
 /**
- * Keeps the group from splitting automatically, because a client has used several of its shards atomically.
+ * Keeps the group from splitting automatically. A client has run an atomic command on several of the group's
+ * shards, and a split could put those shards into different groups.
  */
 export interface Pin {
   readonly kind: "pin";
@@ -48,8 +50,8 @@ export interface Split {
   readonly kind: "split";
   readonly at: ShardId;
   /**
-   * If set, the shards from `at` on are deleted instead of moved. Recovery sets this on an outdated replica
-   * that has missed a split, so that the replica drops its stale copy of shards that other nodes now serve.
+   * If set, the shards from `at` on are deleted instead of moved. Recovery uses this for a replica that has
+   * missed a split, and so still has a stale copy of shards that now belong to another group.
    */
   readonly discardsChild: boolean;
 }
@@ -71,8 +73,8 @@ export interface RestoreMark {
 const RESTORE_PHASES = ["begin", "finish", "abandon"] as const;
 
 /**
- * The type bytes of the commands that are not client writes. They must differ from the frame type of every
- * write request, because logged writes use their frame type as the type byte.
+ * The type bytes of the commands that are not client writes. A logged client write uses its type from the
+ * binary protocol, so these numbers must not collide with the type of any write request.
  */
 const KEEP_KEYSPACES = 9;
 const LEGACY_EFFECTS = 12;
@@ -196,7 +198,7 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
-  // The cast is safe: the type byte of `call` is too high to occur in the log.
+  // `LoggedWrite` excludes `call`. The cast is safe, because a `call` is logged only as its effects.
   return kind.decode(reader) as LoggedWrite;
 }
 

@@ -39,7 +39,7 @@ export interface ConnectionOwner {
   /** The node has pushed a new topology, because this client has subscribed to topology changes. */
   pushed(response: ClientResponse, address: string): void;
   unsendable(pending: PendingRequest, error: ProtocolError): void;
-  /** Connecting failed, or the connection was lost. Called before `undelivered` for each of its requests. */
+  /** Connecting failed, or the connection was lost. Afterwards, `undelivered` is called for each request. */
   unreachable(address: string): void;
 }
 
@@ -312,8 +312,8 @@ export class NodeConnection implements ConnectionHandler {
 
   #authenticate(login: Omit<Authenticate, "kind">): void {
     this.#state = "authenticating";
-    // A busy node takes a while to check a password, and another node would be no faster. So stop the timer
-    // that would send the waiting requests elsewhere, and allow a longer timeout.
+    // Checking a password can take a busy node a while, and another node would be no faster. So allow a
+    // longer timeout, and stop the timer that would move the waiting requests to another node.
     this.#stopTimers();
     this.#failConnectingAfter(LOGIN_TIMES * this.#options.connectTimeoutMs);
     encodeRequest(this.#writer, { kind: "authenticate", ...login }, LOGIN_ID);

@@ -79,8 +79,8 @@ export interface RunnerOptions {
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
 /**
- * While the client knows no leader, only a few requests keep retrying, and the others wait until a leader is
- * found. This is the longest wait. Afterwards a request retries anyway, in case a node can forward it.
+ * While the client knows no leader, a few requests retry to find one. The other requests wait for the result,
+ * at most this long. Then they retry too, in case a node can forward them.
  */
 const HELD_MS = 2000;
 /**
@@ -89,14 +89,14 @@ const HELD_MS = 2000;
  */
 const REDIRECTS_AT_ONCE = 3;
 /**
- * If a request is redirected this often to a leader that the client cannot reach, the client asks the
- * redirecting node to forward its requests. A dead leader would have been replaced by then, so the fault is
- * probably in the network between the client and the leader.
+ * After this many redirects of a request to an unreachable leader, the client asks the redirecting node to
+ * forward its requests. The cluster would have replaced a dead leader by then, so the leader is probably
+ * alive and only cut off from this client.
  */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more than this many unanswered requests is probably just busy. The client does not
- * resend them elsewhere until it knows of a new leader, because followers would only redirect them back.
+ * A silent leader with more than this many unanswered requests is probably just busy. The requests then stay
+ * with that leader until a new one is known, because followers would only redirect the client back.
  */
 const BACKLOG_REQUESTS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
@@ -118,12 +118,15 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #connections = new Map<string, NodeConnection>();
   readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
-  /** The unanswered `openSession` requests, kept to explain the timeout of a write that waits for one. */
+  /**
+   * The unanswered `openSession` requests. If a write times out while it waits for its session, the write's
+   * error reports why the session could not be opened.
+   */
   readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;
   /**
-   * The address of the node that pushes topology changes to this client. One node is enough, because
-   * redirects correct whatever that node misses.
+   * The address of the node that pushes topology changes to this client. One node is enough: if a change is
+   * missed, the client learns of it from a redirect.
    */
   #subscribedAt: string | undefined;
   #refreshedMs = Number.NEGATIVE_INFINITY;
@@ -489,11 +492,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Notes that the last attempt of a change may have been executed, or may still be.
+   * Marks the outcome of a change as unknown: the last attempt may have been executed, or may still be on its
+   * way.
    *
-   * In a leaderless keyspace, the write with the highest timestamp wins. So the client also advances its
-   * clock past any timestamp that the attempt can get, or the attempt could overwrite the client's later
-   * writes.
+   * In a leaderless keyspace, the highest timestamp wins, so a delayed attempt could overwrite this client's
+   * later writes. To prevent that, the client advances its clock past the highest timestamp that the attempt
+   * can get.
    */
   #doubt(pending: PendingRequest): void {
     if (!pending.isChange) return;
@@ -502,9 +506,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Reconnects in the background to the nodes that are down, at most once per interval unless `isUrgent` is
-   * set. A retry is urgent, because the nodes that are still connected may be a minority that cannot serve
-   * it.
+   * Reconnects in the background to the nodes that are down, at most once per `#reviveEveryMs`. `isUrgent`
+   * skips that wait. It is set when a request is retried, because the request may need one of those nodes.
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
@@ -537,7 +540,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (pending.address !== undefined) return pending.address;
     if (pending.slot >= 0) {
       const shard = this.#shardOf(pending);
-      // Stale and leaderless requests may go to any replica. After a redirect, they go to the leader too.
+      // Any replica can serve a stale read or a leaderless request. Once such a request has been redirected,
+      // it goes to the leader like all others.
       const address =
         isForAnyReplica(pending) && pending.redirects === 0
           ? this.#replicaChoice.choose(this.#topology.replicasOf(shard), this.#stateOf, pending.refusedBy)
@@ -577,8 +581,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       pending.address === undefined &&
       first !== address
     ) {
-      // Until the first user exists, a node that requires authentication accepts only local clients. So retry
-      // at the node that has sent the topology, which has already accepted this client.
+      // Until the first user is created, a node that requires authentication accepts only clients on its own
+      // host. Retry at the node that sent the topology (`first`), which is known to accept this client.
       this.#connectionTo(first).send(pending);
       return;
     }
@@ -591,8 +595,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       }
     }
     if (error === "TOO_LATE") {
-      // The write arrived too late, perhaps because this client misjudged the cluster's time. The response
-      // carried the correct time, so the first retry needs no delay.
+      // A write to a leaderless keyspace carries a time limit, and this write arrived after its limit. The
+      // client may have misjudged the cluster's time. The response has corrected that, so the first retry
+      // needs no delay.
       if (pending.lateAttempts++ === 0) this.#dispatch(pending);
       else this.#retryLater(pending);
       return;
@@ -606,8 +611,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       else this.#retryLater(pending, this.#admitAgain);
       return;
     }
-    // UNAVAILABLE normally means that nothing was done. But nodes before version 0.4.0 also return it if they
-    // have forwarded an administrative change and got no response, so treat that change's outcome as unknown.
+    // UNAVAILABLE normally means that nothing was done. For an administrative change, the outcome is unknown:
+    // a node before version 0.4.0 also returns UNAVAILABLE when it has forwarded the change and got no
+    // response.
     if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
     if (!facts.retryable || !this.#mayRetry(pending)) {
       this.#fail(pending, error);
@@ -747,7 +753,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#doubt(pending);
     }
     this.#finish(pending);
-    // If a node has refused an administrative change, report that error, which says more than TIMEOUT.
+    // The error is TIMEOUT if the request may have taken effect. For an administrative change that a node has
+    // refused, the refusal is reported instead, because it tells the user more.
     const isTimeout = pending.mayHaveHappened && (pending.isWrite || pending.refusedBy === undefined);
     pending.reject(this.#error(pending, isTimeout ? "TIMEOUT" : pending.problemCode));
   }
@@ -771,8 +778,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #error(pending: PendingRequest, code: ErrorName): FlotillaError {
-    // After a timeout, the outcome is unknown unless a retry got NOT_AN_INTEGER. The session gives every
-    // attempt the same result, so that error proves that no attempt has written anything.
+    // If an earlier attempt got no response, the outcome is normally unknown. NOT_AN_INTEGER is the
+    // exception: all attempts of an increment share one stored result, so this error proves that none has
+    // written anything.
     const outcome: Outcome = pending.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
     const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";

@@ -152,8 +152,8 @@ export interface CachedReads {
 export interface FileHandle {
   readonly path: string;
   /**
-   * Reads that never wait for the disk. It is `undefined` if the file is closed, or if the system does not
-   * support these reads for this file. A lack of support may be detected only by the first read.
+   * Reads that never wait for the disk. It is `undefined` if the file is closed or does not support such
+   * reads. It may become `undefined` after the first read, which can reveal that support is missing.
    */
   readonly cached?: CachedReads | undefined;
   size(): number;
@@ -271,7 +271,7 @@ export interface Connection {
   /** `host:port` of this side of an accepted socket. */
   readonly local?: string | undefined;
   /**
-   * Set before the first bytes of a TLS connection are delivered. It stays `undefined` on a plain connection.
+   * The other side's TLS identity, or `undefined` on a plain connection. Set before the first bytes arrive.
    */
   readonly encryption?: Encryption | undefined;
   /** Free for the handler's own use. */
@@ -283,7 +283,7 @@ export interface Connection {
   send(bytes: Uint8Array): void;
   /** Bytes that the operating system has not taken yet. */
   readonly queuedBytes: number;
-  /** Stops and restarts reading from the other side. */
+  /** Stops reading from the other side until `resume` is called. */
   pause(): void;
   resume(): void;
   /** Sends what is queued, then closes. */

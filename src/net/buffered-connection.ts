@@ -256,15 +256,16 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /**
-   * Checks whether a paused connection may read again. This is polled, because no event signals the reasons
-   * to resume, such as memory that another connection has freed.
+   * Checks whether a paused connection may read again. The check is repeated periodically, because no event
+   * announces that, for example, another connection has freed memory.
    */
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
     else if (!this.#isHeld && this.#protocol.isWaiting && !this.#mayReadAhead()) {
-      // A command such as `BLPOP` is waiting, and the commands behind it have filled the input buffer. The
-      // node cannot read on, so it would not notice if the client left. End the connection instead.
+      // The commands behind a waiting `BLPOP` have filled the input buffer, so the node has stopped reading.
+      // Without reading, the node cannot notice a disconnect, and might pop an element for a client that is
+      // gone. So close the connection.
       this.hasLeft = true;
       this.#logEnd(`${this.#protocol.input.bufferedBytes} bytes of commands wait behind a blocked one`);
       this.#protocol.quit();
@@ -411,8 +412,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #chargeInput(): void {
     const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
     if (bytes <= 0 && this.#aheadBytes === 0) return;
-    // An incomplete request does not count toward the read-ahead limit, because incomplete requests have a
-    // limit of their own.
+    // The read-ahead limit covers only complete requests that wait for their turn. An incomplete request
+    // (`#needsBytes`) counts toward a separate limit.
     const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
     this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
     this.#aheadBytes = aheadBytes;

@@ -2,9 +2,9 @@ import { assert } from "../lib/assert.ts";
 import type { RaftConfig } from "./types.ts";
 
 /**
- * Counts the ticks since this node last heard the current leader or granted a vote. `Election` gives each
- * follower of a known leader a different, fixed timeout. In all other cases the timeout is random, from
- * `electionTicks` to just under twice that, so that split votes do not repeat (Raft §5.2).
+ * Counts the ticks since this node last heard the current leader or granted a vote. Two nodes that time out
+ * together may split the vote (Raft §5.2). So each follower of a known leader is given a different timeout.
+ * Any other node draws a random timeout, from `electionTicks` to just under twice that.
  */
 export class ElectionTimer {
   readonly #electionTicks: number;
@@ -24,7 +24,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Called when the node hears the leader or grants a vote. Also undoes `shorten`, with a new random timeout.
+   * Restarts the count, because the node has heard the leader or granted a vote. A shortened timeout is
+   * replaced by a random one.
    */
   restart(): void {
     if (this.#isShortened) this.randomize();
@@ -47,7 +48,7 @@ export class ElectionTimer {
     this.restartWith(this.#electionTicks + extra);
   }
 
-  /** Shortens the timeout to `ticks` from now. The next restart cancels that. */
+  /** Makes the timer expire within `ticks`, to replace a lost leader sooner. Lasts until the next restart. */
   shorten(ticks: number): void {
     this.#isShortened = true;
     this.#timeout = Math.min(this.#timeout, this.#elapsed + ticks);

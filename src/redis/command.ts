@@ -26,7 +26,9 @@ export interface CommandRow {
   readonly revealsAllKeyspaces?: true;
   /** The number of arguments, including the command's name. `-n` means at least n. */
   readonly arity: number;
-  /** The flags `write` and `readonly` also decide which earlier commands this command waits for. */
+  /**
+   * Redis' command flags. `write` and `readonly` also decide which earlier commands this command waits for.
+   */
   readonly flags: readonly CommandFlag[];
   /** The positions of the keys among the arguments. Omitted for a command without keys. */
   readonly keys?: readonly KeySpec[];
@@ -71,7 +73,8 @@ export interface CommandRow {
   readonly execute?: Execute;
   /**
    * Translates the command to requests of the binary protocol, which also work in leaderless keyspaces and
-   * across groups. If `execute` is set too, `translate` is used only in keyspaces that hold only strings.
+   * across groups. A command that also has `execute` is translated only if its keyspace cannot hold
+   * collections.
    */
   readonly translate?: Translate;
   /** Runs instead of `translate` for options that the binary protocol lacks, such as IFEQ of SET. */
@@ -97,8 +100,8 @@ export interface CommandRow {
    */
   readonly feature?: FeatureName;
   /**
-   * Returns the feature that the options in `args` need, if they are newer than the command, such as DIFF of
-   * BITOP. The function may throw `CommandError` for invalid arguments; they then need no feature.
+   * Returns the feature that an option in `args` needs, for options that were added later than their command,
+   * such as DIFF of BITOP. If the function throws `CommandError`, no feature is required.
    */
   readonly featureFor?: (args: Arguments) => FeatureName | undefined;
   /**
@@ -117,8 +120,8 @@ export interface Variant extends Required<Pick<CommandRow, "execute" | "feature"
 }
 
 /**
- * Writes exactly one reply, or throws `CommandError` before its first write to the transaction. Arity, sizes
- * and permissions were checked. The arguments are never reused, so the transaction may keep them.
+ * Executes a command. It must write exactly one reply, or throw `CommandError` before changing any data. The
+ * caller has already checked arity, sizes and permissions. The transaction may keep `args` without copying.
  */
 export type Execute = (
   transaction: Transaction,
@@ -199,8 +202,9 @@ export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "update
 export interface Command {
   readonly row: CommandRow & { readonly group: string };
   /**
-   * The key positions, as Redis' COMMAND reports them. A `lastKey` of -1 means the last argument, and all
-   * three are 0 without keys. They omit keys whose position varies, as in EVAL; `keysIn` finds all keys.
+   * The key positions, as Redis' COMMAND reports them: MSET has `firstKey` 1, `lastKey` -1 (the last
+   * argument) and `keyStep` 2. All three are 0 if no key has a fixed position, as in EVAL. `keysIn` finds
+   * every key.
    */
   readonly firstKey: number;
   readonly lastKey: number;
@@ -214,8 +218,8 @@ export interface Command {
   /** Whether the command can have more than one key. If not, its only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
   /**
-   * Whether the command may run as one command per shard, as MGET may outside of MULTI and scripts. Such a
-   * command works across groups, so using it does not stop the group from splitting automatically.
+   * Whether the command may be split into one command per shard, as MGET may. Its keys then need not stay in
+   * one group, so the command does not pin their group. Inside MULTI or a script, no command is split.
    */
   readonly isDivisible: boolean;
   readonly isRead: boolean;
@@ -233,7 +237,7 @@ export interface Command {
   readonly translate: Translate | undefined;
   /** The subcommands, by name in upper case. */
   readonly subcommands: ReadonlyMap<string, this>;
-  /** The implementation that replaces this one for certain options, such as SET with IFEQ. */
+  /** A second implementation, which runs instead when certain options are given, such as IFEQ of SET. */
   readonly variant: this | undefined;
 }
 

@@ -120,7 +120,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   readonly #handshakes = new Set<Connection>();
   /** Refused connections that are still open. */
   readonly #refused = new Set<Connection>();
-  /** Connections refused since the last log line about them, and when the next line may follow. */
+  /** The number of connections that were refused since the last log message about refusals. */
   #refusals = 0;
   #nextRefusalLogMs = 0;
   #listener: Listener | undefined;
@@ -264,8 +264,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   /**
-   * Whether another connection may be opened. At the limit, this closes the oldest connection whose protocol
-   * is not known yet.
+   * Returns whether another connection may be opened. At the limit, it tries to make room by closing the
+   * oldest connection that has not completed its handshake.
    */
   #makeRoom(): boolean {
     const { env, limits } = this.#parts;
@@ -331,8 +331,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   #acceptFor(protocol: ClientProtocol, connection: Connection): void {
     const { connectionsMax, handshakesMax } = this.#parts.limits;
     if (this.#phase !== "serving") connection.finish();
-    // The node accepts `handshakesMax` connections beyond `connectionsMax`. Clients of this port may use only
-    // half of that reserve, so that peers can still connect.
+    // Beyond `connectionsMax`, the node has a reserve of `handshakesMax` connections. Clients may fill only
+    // half of the reserve, which leaves room for peers.
     else if (this.#clients.size >= connectionsMax + handshakesMax / 2 || !this.#makeRoom()) {
       this.#refuse(connection, protocol.refusal());
     } else {
@@ -347,8 +347,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   /**
-   * Sends `reply`, then closes the connection. If too many refused connections are still open, drops this one
-   * without a reply, so that peers can still connect.
+   * Sends `reply`, then closes the connection. Refused connections must not use up the file descriptors that
+   * peers need, so if `refusalsMax` of them are still open, this connection is closed without a reply.
    */
   #refuse(connection: Connection, reply: Uint8Array): undefined {
     this.#logRefusal(connection);

@@ -66,7 +66,7 @@ export interface MembershipDependencies {
   /** The initial members of the cluster, including this node. Empty if this node joined later. */
   readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
   readonly bootstrap: Bootstrap;
-  /** The addresses given on the command line. Each is used until that node is known to have moved. */
+  /** The nodes' addresses from the command line. A node's entry is ignored once that node has moved. */
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
@@ -188,8 +188,9 @@ export class Membership {
   }
 
   /**
-   * Whether this node may vote and acknowledge entries. In a new cluster, it may do so only after all other
-   * initial members have recorded the id of its data directory.
+   * Whether this node may vote and acknowledge entries. In a new cluster, this node first waits until all
+   * other initial members have recorded the id of its data directory, so that they would notice if it came
+   * back with an empty disk.
    */
   get mayTakePart(): boolean {
     return this.#metadata.clusterId !== "" || this.#deps.bootstrap.mayTakePart;
@@ -214,8 +215,8 @@ export class Membership {
   }
 
   /**
-   * Records a node's new address. An announced address is used even before it is in the metadata, because the
-   * system group may need that node for the majority that changes the metadata.
+   * Records a node's new address, which is used even before it is in the metadata. Waiting for the metadata
+   * could deadlock: the system group may need the moved node's vote to commit the new address.
    */
   #moved(node: NodeId, address: string): void {
     const before = this.addressOf(node);
@@ -226,8 +227,9 @@ export class Membership {
   }
 
   /**
-   * Uses the address that a node announces when it connects. Exception: if the node has never moved and
-   * announces the address in the metadata, nothing changes, so that an address from --peers stays in use.
+   * Handles the address that a peer announces when it connects. Normally the peer announces its address from
+   * the metadata, and nothing changes, so an override in --peers stays in use. Any other address means that
+   * the peer has moved. After a move, its latest announcement always counts.
    */
   #noteAnnounced(node: NodeId, address: string): void {
     const fact = this.#metadata.nodes[node];
@@ -341,8 +343,8 @@ export class Membership {
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
-      // The node's address has changed. If --peers already gave the new address, do not keep the old one as a
-      // fallback: after a restore from a backup, the old address belongs to the original cluster.
+      // After a restore from a backup, --peers gives the node's new address, and the old address belongs to
+      // the original cluster. So if --peers has the new address, do not keep the old one as a fallback.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
       // Keep the previous address as a fallback. If this node has just joined, it is replaying old metadata,
       // so `was` may be more recent than `address`.
@@ -350,8 +352,8 @@ export class Membership {
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
     const holders = new Set(metadata.shards.flatMap(replicaNodesOf));
-    // While the log is replayed, `metadata` is older than the saved version, and `holders` may be outdated.
-    // Which removed nodes still hold replicas (`#leaving`) is then unknown.
+    // `#leaving` holds the removed nodes that still have replicas. It stays unknown while the log is
+    // replayed, because `holders` then comes from outdated metadata.
     const isCurrent = metadata.version >= version;
     this.#leaving = isCurrent
       ? new Set([...holders].filter((id) => nodes[id]?.state === "removed"))
@@ -376,9 +378,9 @@ export class Membership {
   #keep(metadata: ClusterMetadata): void {
     const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = metadata;
     const known = this.#saved;
-    // `requirements` says whether connections need authentication or TLS. A node that has just joined got the
-    // current value in the response to its join request, and then replays older log entries. So keep the
-    // saved value until the replay reaches the entry that added this node.
+    // `requirements` says whether connections need authentication or TLS. A node that has just joined already
+    // has the current value, and replaying old log entries must not overwrite it. So keep the saved value
+    // until the replay reaches the entry that added this node.
     const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
     const isSame =
       clusterId === known.clusterId &&
@@ -434,8 +436,8 @@ export class Membership {
   }
 
   /**
-   * Returns the command, if any, that raises the feature level or records the nodes' software versions. Call
-   * it only on the system group's leader, with its whole log applied, and propose the result.
+   * Returns the command, if any, that raises the feature level or records the nodes' software versions. The
+   * caller must lead the system group, must have applied its whole log, and must propose the command.
    */
   levelCommand(): SystemCommand | undefined {
     const command = levelCommand(this.#metadata, this.programs);
@@ -444,8 +446,8 @@ export class Membership {
   }
 
   /**
-   * Stops refusing peers because of a feature level that this node has only proposed. Call it when this node
-   * does not lead the system group.
+   * Called when this node does not lead the system group. Peers then need to support only the committed
+   * feature level, not a higher one that this node has proposed as leader.
    */
   forgetProposedLevel(): void {
     this.#proposedLevel = undefined;
@@ -465,7 +467,7 @@ export class Membership {
     return this.#metadata.clusterId === "" ? this.#deps.settings : this.#metadata.settings;
   }
 
-  /** Why a peer with this hello is refused, or `undefined` to admit it. */
+  /** Decides whether a peer may connect. Returns the error that refuses the peer, or else `undefined`. */
   admit(hello: PeerHello): { readonly error: ErrorName; readonly message: string } | undefined {
     const { clusterId, incarnations, nodes } = this.#metadata;
     const { self, lease } = this.#deps;
@@ -474,8 +476,9 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // Refuse a peer whose software is too old with WRONG_CLUSTER. That error makes even Flotilla's first
-    // release print the message and stop. On any other error, that release would retry forever.
+    // The error for outdated software must be WRONG_CLUSTER, because the peer may run Flotilla's first
+    // release. That release stops and prints the message on WRONG_CLUSTER, but would retry forever on any
+    // other error.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -516,8 +519,8 @@ export class Membership {
       };
     }
     const { incarnation, address, labels, program = FIRST_RELEASE } = hello;
-    // In a new cluster, save the id of the peer's data directory before admitting it. This node can then
-    // detect, even after a restart, that the peer has returned with an empty disk.
+    // A new cluster has no metadata yet, so save the id of the peer's data directory on the local disk. This
+    // node can then detect, even after a restart, that the peer has returned with an empty disk.
     if (clusterId === "" && !bootstrap.record(hello.node, incarnation, offerIn(hello))) {
       return {
         error: "UNAVAILABLE",
@@ -531,8 +534,8 @@ export class Membership {
   }
 
   /**
-   * Returns the error for a peer that is not in the metadata. The error is retryable if the peer may belong
-   * to this cluster.
+   * Returns the error for a peer that is not in the metadata. A peer of the same cluster gets a retryable
+   * error, because this node may not have learned yet that the peer has joined.
    */
   refusalOf(hello: PeerHello): { readonly error: ErrorName; readonly message: string } {
     const { node, clusterId } = hello;
@@ -546,7 +549,8 @@ export class Membership {
   }
 
   /**
-   * Whether the peer was removed from this cluster, as opposed to another cluster's node of the same name.
+   * Whether the peer was removed from this cluster. The cluster id is compared too, because a node of another
+   * cluster may have the same name as a removed node.
    */
   #isRemoved({ node, clusterId }: PeerHello): boolean {
     const { nodes, clusterId: own } = this.#metadata;
@@ -562,8 +566,8 @@ export class Membership {
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
     if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
-    // WRONG_INCARNATION means that the peer knows this node's name with another data directory, so this node
-    // runs on a copy. It must stop at once, or it might later take the original node's place.
+    // WRONG_INCARNATION means that the cluster has registered another data directory under this node's name.
+    // This node is thus not the original, and must stop before it can take the original's place.
     if (error === "WRONG_INCARNATION" && this.#metadata.clusterId !== "")
       return `${by} refuses this node: ${message}`;
     this.#refusals.set(by, message);
@@ -620,7 +624,9 @@ export class Membership {
     };
   }
 
-  /** The command that admits a node, or why the cluster refuses it. */
+  /**
+   * Returns the command that adds a joining node to the cluster, or else the reason for refusing the node.
+   */
   admission({
     node,
     incarnation,
@@ -695,7 +701,10 @@ function firstSet(shards: ShardRange, initialVoters: readonly NodeId[]): Replica
   };
 }
 
-/** Chooses the first voters of the system group. The count is odd (3 of 4 members), except that 2 stays 2. */
+/**
+ * Chooses the first voters of the system group. Their number is odd: 4 members get 3 voters. The exception is
+ * a cluster of 2 members, in which both vote.
+ */
 export function firstVoters(initialMembers: readonly NodeId[]): readonly NodeId[] {
   const count = Math.min(initialMembers.length, SYSTEM_VOTERS_MAX);
   return initialMembers.slice(0, count % 2 === 0 ? Math.max(count - 1, Math.min(count, 2)) : count);

@@ -77,8 +77,8 @@ export interface ReplicasDependencies {
   readonly limits: LimitSettings;
   readonly leaderless: Pick<LeaderlessService, "hasMerged" | "isSynced" | "prepareShard">;
   /**
-   * Whether the cluster's metadata is saved on disk. No replica is created before that, because a restart
-   * could not reopen it.
+   * Whether the cluster's metadata is saved on disk. Replicas are created only afterwards, because a
+   * restarted node needs the metadata to reopen them.
    */
   readonly isMetadataSaved: () => boolean;
   readonly program: Program;
@@ -159,8 +159,8 @@ export class ReplicaFactory {
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
         budget: host.budget,
-        // The pacer slows down writes. The system group (`machine` is `undefined`) gets none: it writes
-        // little, and the cluster needs it to move load away from a slow node.
+        // The pacer slows down writes under load. The system group, which has no `machine`, is exempt: its
+        // writes are few, and the cluster needs them to move load away from a slow node.
         pacer: machine && host.pacer,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,
@@ -241,8 +241,8 @@ export class ReplicaFactory {
 }
 
 /**
- * Whether `ask` is true for all shards of the group. It does not stop at the first `false`, because `ask`
- * also starts the copying of a shard's leaderless data.
+ * Whether `ask` is true for all shards of the group. Every shard is asked, even after a `false`, because
+ * `ask` may have a side effect: starting to copy the shard's leaderless data.
  */
 function holdsForAll(machine: KeyValueMachine | undefined, ask: (shard: ShardId) => boolean): boolean {
   return machine === undefined || !shardsIn(machine.data.shards).map(ask).includes(false);

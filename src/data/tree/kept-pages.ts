@@ -1,10 +1,7 @@
 import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer, SPARE_BYTES } from "../buffer-pool.ts";
 import type { Page, PageOwner } from "./page.ts";
 
-/**
- * The memory that a cached page takes: its buffer, the offsets of its items, and its share of its
- * collection's object.
- */
+/** The estimated memory of one cached page: its buffer, plus 1 KiB for bookkeeping. */
 const KEPT_PAGE_BYTES = BUFFER_BYTES + 1024;
 const SMALL_PAGE_BYTES = 1024;
 const SPARE_BUFFERS_MAX = 192;
@@ -14,8 +11,7 @@ const SPARE_BUFFERS_MAX = 192;
  * algorithm: a hand goes around the pages, and evicts the first one that was not used since the hand last
  * passed it.
  *
- * Eviction is the only way in which a page leaves. A deleted page, or a page of a collection that has left
- * the cache, is never used again, so the hand eventually evicts it.
+ * There is no method to remove a page. A deleted page is never used again, so the hand eventually evicts it.
  */
 export class KeptPages implements BufferSource {
   readonly #pages: Page[] = [];

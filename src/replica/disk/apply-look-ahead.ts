@@ -6,7 +6,7 @@ import type { GroupData } from "../state/group-data.ts";
 import { prefetch } from "./prefetch.ts";
 import { PrefetchingWork } from "./prefetching-work.ts";
 
-/** While an entry waits, the data of the following ones is fetched too, up to this many bytes of entries. */
+/** While an entry waits for the disk, values are also prefetched for this many bytes of later entries. */
 const AHEAD_BYTES_MAX = 256 * 1024;
 
 /**
@@ -41,9 +41,9 @@ export class ApplyLookAhead {
     const { disk } = this.#data;
     if (this.isWaiting) return false;
     this.#commands = proposed;
-    // A leader has just read the values for its own entry, so it normally skips the prefetch. It does not
-    // skip it if recent reads have needed the disk (`isCold`): the leader may have used a cached, decoded
-    // copy of a page, and applying needs the stored page, which may be on the disk.
+    // Skip the prefetch for an entry that this node has proposed: the values were just read, so they are in
+    // memory. That is not certain if recent reads have needed the disk (`isCold`). The proposal may have used
+    // a decoded page from a cache, whereas applying reads the stored page.
     if (disk === undefined || (proposed !== undefined && !disk.isCold)) return true;
     const commands = proposed ?? this.#decode(entries[at]!);
     if (this.#work.mayStart(() => this.#prefetch(commands))) {

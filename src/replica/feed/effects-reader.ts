@@ -8,9 +8,9 @@ import { MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
- * Receives the mutations of each committed record in log order, on every replica, just before they are
- * applied to `data`. So no consumer sees an uncommitted write, a retry or a failed condition. `isOwn` says
- * whether this node proposed the record. The bytes are borrowed.
+ * A callback that every replica calls with the mutations of each committed record, in log order. It runs just
+ * before the mutations are applied, so `data` still has the old values. `isOwn` says whether this node
+ * proposed the record. The mutations' bytes are valid only during the call.
  */
 export type EffectsReader = (
   mutations: readonly Mutation[],
@@ -23,8 +23,9 @@ export type EffectsReader = (
 const NO_KEY = new Uint8Array(0);
 
 /**
- * Turns committed mutations into Redis keyspace events. It also passes them to `ExpiringKeys`, which sends
- * the `expired` events of keys that were written before feature level 3.
+ * Turns committed mutations into Redis keyspace events. The mutations also go to `expiring`, because a key
+ * that was written before feature level 3 expires without a mutation, and `expiring` sends its `expired`
+ * event.
  */
 export function keyEventReader(
   observer: KeyObserver,
@@ -50,8 +51,9 @@ export function keyEventReader(
       } else if (mutation.kind === "clear")
         events.push({ shard, keyspace, key: NO_KEY, name: FLUSH_EVENT, revision, isOwn });
     }
-    // Every replica reports these events, and subscribers drop the duplicates by revision. A record from
-    // before feature level 3 has no revision (0), so only the node that proposed it reports its events.
+    // Every replica reports the events, and subscribers recognize duplicates by their revision. Before
+    // feature level 3, all records have revision 0, so duplicates cannot be recognized. Only the proposer
+    // reports those.
     if (revision === 0 ? isOwn : revision > data.revision)
       observer.applied(data.shards, data.revision, revision, events);
   };

@@ -12,7 +12,7 @@ const SPARE_MAX = 2 * SHARDS_MAX;
  * needs none.
  */
 export class EntryBuffers {
-  /** In use while one entry is being applied. */
+  /** One reader serves all groups, because a node applies only one entry at a time. */
   readonly reader: EntryReader;
   readonly #slab: Slab;
   readonly #spare: ByteWriter[] = [];

@@ -75,8 +75,9 @@ export class SlowDiskDetector {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
-    // Cap the duration by the ticks that ran during the sync, so that a suspension of the process does not
-    // count. The two extra ticks cover the partial intervals at the start and at the end.
+    // A suspended process runs no ticks. So count only the time that ticks have covered, and a suspension
+    // will not look like a slow sync. The two extra ticks cover the partial intervals at the start and at the
+    // end.
     const seenMs = Math.min(tookMs, (this.#ticksUnderWay + 2) * this.#tickMs);
     const isSluggish = seenMs >= this.#limits.slowSyncMs / 4;
     if (isSluggish) this.#lastBadMs = nowMs;
@@ -126,9 +127,9 @@ export class SlowDiskDetector {
   }
 
   /**
-   * Records that the disk has become slow. A node that has transferred its leaderships has little to sync, so
-   * its disk may only look fast. If the disk is slow again soon after it recovered, the next recovery must
-   * therefore wait twice as long.
+   * Records that the disk has become slow. If that happens soon after a recovery, the next recovery takes
+   * twice as long. The disk probably only looked fast because the node, having given up its leaderships, had
+   * little to sync.
    */
   #noteSpell(nowMs: number): void {
     this.spells++;

@@ -58,8 +58,9 @@ interface PostponedRead {
 }
 
 /**
- * A read that waits for a locked key. Once the lock is released, the read runs without a new ReadIndex round.
- * During such a round, the coordinator could lock the key again, and the read might never finish.
+ * A read that waits for a key that a transaction across groups has locked. When the lock is released, the
+ * read runs at once, without a new ReadIndex round. A new round would give the next transaction time to lock
+ * the key again, so the read might never finish.
  */
 interface LockedRead extends WaitingRequest {
   readonly ready: PostponedRead;
@@ -76,8 +77,8 @@ interface ParkedRead extends ParkedRequest {
 const PREPARATIONS_MAX = 256;
 
 /**
- * After a read has missed the cache, `answerAtOnce` gives up without a lookup for this many calls. The next
- * reads will probably miss too, and a failed attempt only adds a lookup to the normal read path.
+ * When a read needs the disk, the next reads probably do too. So the fast path, `answerAtOnce`, is then
+ * skipped for this many reads, to avoid lookups that would fail and have to be repeated.
  */
 const SKIPPED_AT_ONCE = 15;
 
@@ -98,9 +99,7 @@ export class ReadPath {
   /** The reads that wait for locks, and the value of `LockTable.releases` when they began to wait. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #parked: Parked<ParkedRead>;
-  /**
-   * Set if the most recent read has started to load data from the disk; it tells when that data has arrived.
-   */
+  /** If the most recent read needed data from the disk, this tells when the data has arrived. */
   #lastWait: DiskWait | undefined;
   #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
@@ -110,7 +109,7 @@ export class ReadPath {
   #lostRounds = 0;
   /** The number of suspensions of this machine that `noticePause` has handled. */
   #pausesSeen = 0;
-  /** Reused by all reads. */
+  /** The times that a read needs to decide whether a key has expired. All reads reuse this object. */
   readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
 
   constructor(
@@ -169,8 +168,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers a stale read from the applied state. A read that is long or needs the disk must be queued. If
-   * `mayWait` is false, that read is left unanswered instead, and the method returns `false`.
+   * Answers a stale read, at once if possible. A long read, or one that needs the disk, is queued if
+   * `mayWait` is true. Returns `false` if the read was neither answered nor queued.
    */
   readStale(
     home: ShardId,
@@ -212,7 +211,8 @@ export class ReadPath {
   ): ClientResponse | undefined {
     const { disk, reader } = this.#deps;
     try {
-      // `#timeOfRead` reads the clock only if a key can expire, but a Redis command may need the time anyway.
+      // A Redis command (a query) may need the current time. If no key can expire, `time` does not hold the
+      // current time yet, so update it now.
       if (request.kind === "query" && !this.#state.mayExpire) this.#readClock();
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
       return reader.read(home, request, ageMs, time, deletedKeysMax, mayMiss);
@@ -236,14 +236,16 @@ export class ReadPath {
   }
 
   /**
-   * Adds `ageMs` to a leader's message: the time since a majority last confirmed this leader. A newer leader
-   * may have committed entries during that time, so a follower adds it to the age that stale reads report.
+   * Adds `ageMs` to a leader's message: the time since a majority last confirmed this leader. During that
+   * time, a newer leader may have committed entries that the message does not show. The follower therefore
+   * counts `ageMs` when it reports how stale its data may be.
    */
   withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
     if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
     this.noticePause();
     const nowMs = this.#deps.clock.nowMs();
-    // Count the receiver toward the majority: a receiver that follows a newer leader ignores the age anyway.
+    // Assume that the receiver, `message.to`, still follows this leader. If it follows a newer leader, it
+    // ignores the message, so a wrong assumption does no harm.
     const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
     return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
   }
@@ -287,14 +289,11 @@ export class ReadPath {
     return Math.min(...sets.map((set) => reachedByMajority(set.map(atMs))));
   }
 
-  /**
-   * Asks the core to confirm leadership for the reads that were queued. Refuses them if this node does not
-   * lead.
-   */
+  /** Starts a ReadIndex round for the newly queued reads, or refuses them if this node does not lead. */
   submit(): void {
     this.noticePause();
-    // The time must be read after the reads arrived and after the check for pauses: with an earlier time a
-    // lease that has ended would seem to hold.
+    // Read the clock only now, after the reads have arrived and after `noticePause`. With an earlier time, an
+    // expired lease could seem valid.
     const nowMs = this.#deps.clock.nowMs();
     this.#deps.stats.errors += this.#queue.submit(
       (byLease) => this.#core.readIndex(nowMs, byLease),
@@ -314,8 +313,10 @@ export class ReadPath {
 
   /**
    * Answers the reads whose ReadIndex is confirmed and applied. Long reads are postponed, so that short reads
-   * do not wait behind them. `moveLogTime` proposes an entry that advances the log time, and returns its
-   * index, or `undefined` if this node does not lead.
+   * go first.
+   *
+   * A read of an expired key may have to wait until the log time has passed the key's deadline. For that
+   * case, `moveLogTime` proposes an entry and returns its index, or `undefined` if this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     this.#serveUnlocked(nowMs, turn, moveLogTime);
@@ -399,8 +400,8 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
-    // Only a leader can make sure that waiting reads run before the coordinator locks the key again. On a
-    // follower, the read might find the key locked at every retry, so redirect it to the leader.
+    // The leader runs waiting reads before the next transaction can lock the key. A follower cannot ensure
+    // that order, and might find the key locked at every retry. So a follower redirects the read.
     if (this.#core.role !== "leader") {
       this.#deps.stats.errors++;
       sink.reply(requestId, notLeader());
@@ -460,8 +461,8 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. With `checksClockExpiry`, a read is not answered if its key has expired by
-   * the clock but not yet by the log time. Such reads are returned, and must wait for a new log entry.
+   * Answers or postpones reads. Returns the reads that must wait for a new log entry, because their key has
+   * expired by the clock but not yet by the log time. That is checked only if `checksClockExpiry` is set.
    */
   #serve(
     reads: readonly WaitingRead[],

@@ -1,7 +1,6 @@
 /**
  * The data of a `commands` entry: a header, and the commands that arrived for the group during one turn of
- * the event loop. So the cost of an entry (terms, indexes, log items, messages) is paid per entry, not per
- * command.
+ * the event loop. Packing many commands into one entry lets them share Raft's overhead per entry.
  *
  * The header holds the leader's time, by which sessions and keys expire. It also holds `replicatedIndex`, an
  * index that every member had in its log when the entry was made. Replicas may compact their logs up to that
@@ -27,7 +26,7 @@ const HEADER_BYTES = 16;
 /** An entry must fit into a frame between nodes, with the rest of its message. */
 const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 2 * 1024 * 1024;
 
-/** The maximum size of an entry that holds a split. Longer entries need not be decoded to look for one. */
+/** An entry that holds a split is never longer than this, so `splitIn` need not decode longer entries. */
 export const SPLIT_ENTRY_BYTES_MAX = 32;
 
 /** The split that an entry of a data group holds, if any. */
@@ -61,8 +60,8 @@ export class EntryEncoder {
   }
 
   /**
-   * The commands of the entry, kept so that the leader need not decode its own entry. It is `undefined` if a
-   * command refers to borrowed bytes, and so cannot be kept.
+   * The commands of the entry, kept so that the leader need not decode its own entry. It is `undefined` if
+   * the entry has a `legacyEffects` command, whose bytes are only borrowed.
    */
   get commands(): readonly LogCommand[] | undefined {
     return this.#commands;

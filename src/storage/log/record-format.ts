@@ -30,8 +30,8 @@ const CHECKED_FROM = 8;
 const HEADER_CHECKSUM = 8;
 const LENGTH = 12;
 /**
- * The offsets of two fields in a record's header. One holds the record's position in the file. The other
- * holds how much of the file was synced when the record was written.
+ * Offsets within a record's header. The field at `RECORD_POSITION` holds the record's position in the file.
+ * The field at `RECORD_DURABLE` holds how much of the file was synced when the record was written.
  */
 export const RECORD_POSITION = 16;
 export const RECORD_DURABLE = 20;
@@ -64,7 +64,10 @@ export function isWholeLogHeader(bytes: Uint8Array): boolean {
   return bytes.length >= LOG_HEADER_BYTES && readBigU64(bytes, 32) === xxh64(bytes.subarray(0, 32));
 }
 
-/** Validates a file header. Returns its `mark` field, or else what is wrong and at which offset. */
+/**
+ * Validates a file header. Returns the `mark` that `encodeLogHeader` stored, or else the fault and its
+ * offset.
+ */
 export function checkLogHeader(
   bytes: Uint8Array,
   magic: string,
@@ -78,7 +81,7 @@ export function checkLogHeader(
     const fault = `the file has format version ${version}, this program reads ${RECORD_LOG_VERSION}`;
     return version > RECORD_LOG_VERSION ? { offset: 8, fault, newerVersion: version } : { offset: 8, fault };
   }
-  // This program never writes numbers above 2^53, so reject them even though the checksum is right.
+  // The header's two u64 fields, at offsets 16 and 24, must fit into a JavaScript number.
   const tooLarge = [16, 24].find((at) => readU32(bytes, at + 4) >= 0x20_0000);
   if (tooLarge !== undefined) return { offset: tooLarge, fault: "a number is above 2^53" };
   if (readU64(bytes, 16) !== number)

@@ -6,8 +6,8 @@ import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 export const SEVERAL_GROUPS = -1;
 
 /**
- * Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map can be wrong in only one
- * way: it shows keys in one group that a split has separated.
+ * Maps keys to Raft groups, numbered from 0. The map may be outdated: keys that it shows in one group may
+ * have been separated by a split. But keys in different groups stay apart, because groups never merge.
  */
 export class GroupMap {
   readonly count: number;
@@ -28,7 +28,7 @@ export class GroupMap {
     return this.count < this.#groupOfShard.length;
   }
 
-  /** Joins ascending shards into the fewest ranges that each lie in one group. */
+  /** Joins consecutive shards of the same group into ranges. `shards` must be in ascending order. */
   rangesOf(shards: readonly ShardId[]): readonly ShardRange[] {
     const ranges: ShardRange[] = [];
     for (const shard of shards) {

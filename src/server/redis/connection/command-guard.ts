@@ -12,14 +12,14 @@ interface GuardedCommand {
 }
 
 /**
- * Reports an exception to the command that caused it. Commands continue in callbacks, which replicas and the
- * event loop call. So this class gives commands a `handler` and a `clock` that remember which command a
- * callback belongs to.
+ * Turns an exception in a command's callback into that command's error reply. A callback runs later, called
+ * by a replica or the event loop, which do not know the command. So commands use this class's `handler` and
+ * `clock`, which wrap each callback and remember its command.
  */
 export class CommandGuard {
   readonly handler: RequestHandler;
   readonly clock: Clock;
-  /** Schedules work that belongs to no command for the end of the turn. */
+  /** Runs a callback at the end of the turn. Unlike `clock.endOfTurn`, it ties the callback to no command. */
   readonly later: Clock["endOfTurn"];
   readonly #work: WorkMeter;
   #current: GuardedCommand | undefined;
@@ -46,9 +46,9 @@ export class CommandGuard {
           else command.hasResult = true;
           callback(id, response);
         };
-        // If the client has disconnected, its unsent write may be cancelled, unless an earlier request of the
-        // same command has succeeded: the command would then be applied in part. A read (a request without a
-        // stamp) is never cancelled, because other clients may share it.
+        // `withdraws` tells whether to cancel a request that is not sent yet, because its client has left.
+        // Only writes (requests with a stamp) are cancelled, since other clients may share a read. Once one
+        // request of a command has succeeded, the rest must run too, or the command would be applied in part.
         const withdraws = (_id: number, isDelayed: boolean): boolean =>
           "stamp" in request &&
           !command.hasResult &&
@@ -81,7 +81,8 @@ export class CommandGuard {
       if (result instanceof Promise)
         result.catch((error: unknown) => command.client.fail(command.position, error));
     } catch (error) {
-      // If this `run` is nested in another one of the same command, rethrow, so that the outer one stops too.
+      // A callback that is called synchronously nests two `run` calls of one command. Rethrow to the outer
+      // call, so that the command stops there too.
       if (outer === command) throw error;
       command.client.fail(command.position, error);
     } finally {

@@ -55,7 +55,7 @@ export interface RedisPreset {
   readonly readsStale: boolean;
 }
 
-/** One Redis client and its state. `plan.ts` describes the path of its commands. */
+/** One Redis client: reads its commands, starts them, and holds its state, such as an open MULTI block. */
 export class RedisConnection implements ConnectionProtocol, Client {
   readonly connection: BufferedConnection;
   readonly protocolName = "Redis";
@@ -83,8 +83,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly #dispatcher: Dispatcher;
   readonly #connectedMs: number;
   /**
-   * A command that was read and has to wait. It is admitted again at each attempt, because permissions may
-   * change meanwhile.
+   * A command that was read but cannot start yet. Its permissions are checked again at each attempt, because
+   * they may change while it waits.
    */
   #blocked: Arguments | undefined;
   /**
@@ -179,18 +179,15 @@ export class RedisConnection implements ConnectionProtocol, Client {
     try {
       if (!this.#handle(args)) this.#blocked = args;
     } catch (error) {
-      // The client normally gets the error as its reply. But if `nextPosition` has moved, a part of the
-      // command's real reply may already be written, so the error is rethrown instead.
+      // If the command has already taken a position in the reply queue, a part of its reply may be written.
+      // An error reply could then corrupt the output, so rethrow, which closes the connection.
       if (replies.nextPosition !== position) throw error;
       this.#admission.reject(errorText(failureResponse(error, this.server.log)));
     }
     return this.#blocked === undefined;
   }
 
-  /**
-   * Admits, plans and starts one command. Returns `false` if the command has to wait; `handleNext` then tries
-   * it again later.
-   */
+  /** Checks one command and starts it. Returns `false` if the command has to wait for a later attempt. */
   #handle(args: Arguments): boolean {
     if (this.#scheduler.hasBarrier) return false;
     const container = findCommand(args[0]!);
@@ -245,9 +242,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
   #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {
     const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
     if (reads !== true) return false;
-    // Wait in two cases. First, a read that overtakes an earlier read is run again, and a function must not
-    // run twice, because even a read-only one can change its library's variables. Second, this node's cached
-    // copy of the libraries has expired and is being read again.
+    // A command that uses function libraries, such as FCALL, waits in two cases:
+    // - It is read-only and might overtake an earlier read, which would make it run twice. Even a read-only
+    //   function must run only once, because it can change its library's variables.
+    // - This node's cache of the libraries has expired and is being refreshed.
     return (
       (isReadOnly && this.#dispatcher.mayRepeatRead) || !this.server.functions.isReadyFor(args, this.#resume)
     );
@@ -318,7 +316,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   closed(): void {
     this.server.closed(this);
-    // Admitted writes are executed even if the client does not wait for their replies.
+    // Send the writes that are still queued. A client may disconnect without waiting for their replies.
     if (this.#scheduler.hasPipeline) this.server.guard.later(this.#dispatcher.flush);
   }
 
