@@ -7,7 +7,7 @@ import type { ClientRequest } from "../messages.ts";
 
 export interface Caller {
   readonly user: string;
-  /** The request is a part of a Redis command that the user was allowed to run. */
+  /** Whether the request comes from a Redis command whose permissions have already been checked. */
   readonly isCommand: boolean;
   /** `host:port` of the client. Only the node to which the client is connected knows this address. */
   readonly client?: string;

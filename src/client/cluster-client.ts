@@ -397,8 +397,9 @@ export class Client {
   }
 
   /**
-   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. If the keys belong
-   * to several groups, the result has the revision 0.
+   * Runs `request.success` if all comparisons hold, and otherwise `request.failure`, in one atomic
+   * transaction. Each group counts its own revisions, so the result's revision is 0 if the keys belong to
+   * several groups.
    */
   compareAndRun(request: ConditionalOperations): Promise<TransactionResult> {
     // The cast is safe: the wrapper that `checkMethods` installs has already parsed `request`.
@@ -532,7 +533,10 @@ export class Client {
     return this.#runner.counts;
   }
 
-  /** The status of the cluster (default) or of a node: any, or the one at `address`. */
+  /**
+   * The status of the cluster or, with `scope: "node"`, of one node. `address` selects the node to ask; by
+   * default, any node answers.
+   */
   status(options?: { readonly scope?: "cluster"; readonly address?: string }): Promise<ClusterStatus>;
   status(options: { readonly scope: "node"; readonly address?: string }): Promise<NodeStatus>;
   status(
@@ -576,9 +580,11 @@ export class Client {
   }
 
   /**
-   * Lifts or restores the cluster's requirement of authentication or TLS. Each node enforces a lifted
-   * requirement until it is restarted with `--no-require-auth` or `--no-require-tls`. Restoring a requirement
-   * rejects with BAD_REQUEST unless all members already enforce it.
+   * Sets whether the cluster requires authentication or TLS.
+   *
+   * After a requirement is turned off, each node still enforces it until the node is restarted with
+   * `--no-require-auth` or `--no-require-tls`. Turning a requirement on rejects with BAD_REQUEST unless all
+   * members already enforce it.
    */
   async setRequirement(name: "auth" | "tls", isRequired: boolean): Promise<void> {
     await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
@@ -720,8 +726,8 @@ export class Client {
   }
 
   /**
-   * Transfers the leadership of `shard` to the node `to`; without `shard`, of all shards that the node at
-   * `address` leads.
+   * Makes the node `to` the leader of `shard`. Without `shard`, the node at `address` hands over all its
+   * leaderships to `to`.
    */
   transferLeader(
     to: string,
@@ -755,10 +761,11 @@ export class Client {
   }
 
   /**
-   * Recovers groups that have lost their majority. The node at `address` excludes the nodes `lost`
-   * permanently, and continues each of `groups` from its own replica alone. Group 0 is the system group; any
-   * other id is the group's first shard plus 1. `cli recover` chooses the groups so that it keeps all data
-   * that a surviving node has.
+   * Recovers `groups` after they have lost their majority. The replica on the node at `address` becomes the
+   * only member of each group, and the nodes in `lost` are excluded permanently.
+   *
+   * A group's id is its first shard plus 1, and the system group has the id 0. Prefer `cli recover`, which
+   * chooses the arguments so that no surviving data is lost.
    */
   recover(address: string, lost: readonly NodeId[], groups: readonly number[]): Promise<boolean> {
     return this.#runner.run({ kind: "recover", lost, groups: groups.map(groupId) }, BOOLEAN, { address });

@@ -77,8 +77,8 @@ export class ShardSession {
   }
 
   /**
-   * Records that the request waits for a key that a transaction across groups has locked. That may take long,
-   * so if this request keeps the window full, later writes get a new session.
+   * Records that the request waits for a locked key, which may take long. If too many unconfirmed writes pile
+   * up behind this request, later writes get a new session.
    */
   blocked(pending: PendingRequest): void {
     if (this.#mark(pending, BLOCKED)) this.#drain();

@@ -44,13 +44,13 @@ export class Coordinator {
   #generation: Generation | undefined;
   #unlocked: UnlockedReads | undefined;
   /**
-   * When a participant last reported a full disk. `Finisher` keeps retrying its request to that group, so the
-   * time stays recent while the disk is full.
+   * When a participant last reported a full disk. The coordinator keeps retrying its request to that
+   * participant, so this time is refreshed for as long as the disk is full.
    */
   #diskFullMs = Number.NEGATIVE_INFINITY;
   /**
-   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` reports
-   * the steps since the start of the previous minute.
+   * Lets `status` report the number of recent steps. Holds the counter `stats.steps` as it was at the start
+   * of the previous minute, and at the start of the current minute.
    */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
@@ -116,9 +116,11 @@ export class Coordinator {
   }
 
   /**
-   * Queues a request. Locks are written to the log, so a group with a full disk cannot grant them. A read
-   * therefore runs without locks in two cases: this node's disk is full, or the read has failed with BLOCKED
-   * while a participant's disk is full.
+   * Queues a request.
+   *
+   * A group with a full disk cannot grant locks, because locks are written to its log. To keep reads working,
+   * a read runs without locks if this node's disk is full. If a participant's disk is full, the read first
+   * fails with BLOCKED, and is then repeated without locks.
    */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
@@ -135,9 +137,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether the request is a read that can run without locks. A blocking read such as XREAD BLOCK cannot: the
-   * groups learn of its waiting client from the request that releases the locks, so without locks they would
-   * never wake the client.
+   * Whether the request is a read that can run without locks. A blocking read such as XREAD BLOCK needs
+   * locks, because the request that releases the locks also registers the waiting client with each group.
    */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
     return (
@@ -156,8 +157,8 @@ export class Coordinator {
   /**
    * Returns this node's replica of shard 0 if that replica is the leader.
    *
-   * Also ends the current generation if the term or the epoch has changed. The epoch matters because a
-   * recovered group may hold stale locks, which only the start of a new generation releases.
+   * Also ends the current generation after a change of term or epoch. A new epoch can mean that a group was
+   * recovered and holds stale locks. Starting a new generation releases those locks.
    */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);

@@ -49,7 +49,6 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   return end;
 }
 
-/** All `parts` in one new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const joined = Buffer.concat(parts);
   // Return a plain `Uint8Array`, because callers expect `slice` to copy, and `Buffer.slice` does not.

@@ -20,18 +20,16 @@ const DOUBLING_MS = 2000;
 const SMALL_BYTES = 4096;
 
 /**
- * When the node's limit on bytes in flight is reached, a connection may still have this fraction of the limit
- * in flight. Ordinary clients thus continue while a bulk load is stuck. These exceptions can raise the node's
- * total to about twice the limit.
+ * When the node has reached its limit on bytes in flight, a connection may still write as long as it uses at
+ * most this fraction of the limit. This lets ordinary clients continue during a bulk load. With these extra
+ * writes, the node's total can reach about twice the limit.
  */
 const CONNECTION_SHARE = 1 / 64;
 
 export interface Writer {
-  /**
-   * `writeBytes` is the size of the connection's writes in flight. `extraBytes` is the part of it that was
-   * admitted although the node was at its limit. Only the gate changes these counters.
-   */
+  /** The size of the connection's writes in flight. Only the gate changes this counter and `extraBytes`. */
   writeBytes: number;
+  /** The part of `writeBytes` that was admitted although the node was at its limit. */
   extraBytes: number;
   /** Synchronously handles the requests that have waited for the gate. */
   resumeWrites(): void;
@@ -45,7 +43,10 @@ export class WriteGate {
   /** The limit on bytes in flight right after it was last lowered, and the time of that change. */
   #lowered = BYTES_MAX;
   #loweredMs = Number.NEGATIVE_INFINITY;
-  /** The waiting connections in the order of admission, each with the size of its next write. */
+  /**
+   * The waiting connections, in the order in which they will be admitted, each with the size of its next
+   * write.
+   */
   readonly #waiting = new Map<Writer, number>();
   #resumed: Writer | undefined;
   #isScheduled = false;

@@ -99,7 +99,8 @@ export async function buildComponents(
   services.access.learn(membership.metadata.users, membership.knowsUsers);
   const systemMachine = new SystemMachine((metadata) => {
     keyspaces.learn(metadata.keyspaces);
-    // Tell the router about changed Redis functions now, or FUNCTION LOAD would reply only at the next tick.
+    // FUNCTION LOAD replies once the router has seen the new functions. Tell the router in this turn, so that
+    // the reply does not wait for the next tick.
     if (metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);

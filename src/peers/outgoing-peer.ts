@@ -622,9 +622,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * Counts the peer as alive while it takes bytes from a backlog in the send queue. Pings cannot show that,
-   * because they are stuck behind the backlog. Without a backlog, taken bytes prove nothing: the operating
-   * system accepts bytes even for a dead peer until its own buffer is full.
+   * Counts the peer as alive if a backlog in the send queue is moving. Pings are useless during a backlog,
+   * because they wait behind it.
+   *
+   * Sent bytes prove nothing if there was no backlog: the operating system accepts bytes even for a dead peer
+   * until the socket's buffer is full.
    */
   #noticeProgress(queuedBytes: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;

@@ -52,7 +52,10 @@ export class AppliedState {
     return this.#deps.machine.latestDeadlineMs > this.#logTimeMs;
   }
 
-  /** The index up to which all members have the log, according to the applied entries. */
+  /**
+   * The highest log index that every member is known to have stored. The leader announces this index in its
+   * entries.
+   */
   get replicatedIndex(): LogIndex {
     return this.#replicatedIndex;
   }

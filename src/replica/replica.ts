@@ -163,7 +163,10 @@ export class Replica {
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
-  /** The last state in which `#decidesAlone` was true. Further reads in the same state skip its checks. */
+  /**
+   * A cache for `answerAtOnce`: the applied index, term and membership at which this replica was last allowed
+   * to answer a read at once. While all three are unchanged, the log need not be checked again.
+   */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
     term: TERM_ZERO,
@@ -227,8 +230,8 @@ export class Replica {
       log,
       meta,
     );
-    // `recoverLog` has started a new log, which is not on disk yet. Registering an empty write holds back all
-    // acknowledgements until the next flush.
+    // `recoverLog` has started a new log, which is not on disk yet. The replica must acknowledge nothing
+    // until that log is durable. Adding an empty write makes acknowledgements wait for the next flush.
     if (isLogNew) replica.#logWrites.add(NO_ENTRIES);
     return replica;
   }
@@ -268,7 +271,9 @@ export class Replica {
     return this.#state.logTimeMs;
   }
 
-  /** The time that a new entry would get, and the wall-clock time at that moment. */
+  /**
+   * `clockMs` is the log time that an entry would get if it were proposed now. `wallMs` is the wall clock.
+   */
   currentTime(): { clockMs: number; wallMs: number } {
     const { timeMs: clockMs, wallMs } = this.#writes;
     return { clockMs, wallMs };
@@ -309,7 +314,7 @@ export class Replica {
     return index;
   }
 
-  /** Takes a linearizable read, or one that accepts a lease. Call this method only on the leader. */
+  /** Queues a read with the consistency `linearizable` or `lease`. Call this method only on the leader. */
   read(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#reads.waiting >= this.waitingReadsMax) {
       this.#refuseOverload(sink, requestId);
@@ -413,9 +418,9 @@ export class Replica {
   }
 
   /**
-   * Notes the leader's commit index and the time at which it was current. Stale reads compute the age of
-   * their data from these. A new leader's commit index may be too low, so it is ignored until it points to an
-   * entry of that leader's own term.
+   * Records the leader's commit index and when the leader had it, so that stale reads can compute the age of
+   * their data. A new leader's commit index may be too low, so it is ignored until that leader has committed
+   * an entry of its own term.
    */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
@@ -480,9 +485,11 @@ export class Replica {
   }
 
   /**
-   * Sends heartbeats, or a follower's replies to them, while a long command blocks the event loop. If `wakes`
-   * is true, a quiescent replica wakes up and sends them too. Its leader may have resumed heartbeats
-   * meanwhile, and would step down without replies.
+   * Keeps the group's leader in office while a long command blocks the event loop: a leader sends heartbeats,
+   * and a follower sends heartbeat replies.
+   *
+   * If `wakes` is true, a quiescent replica takes part too. While this node is blocked, the leader may have
+   * woken the group, and would step down if no follower replied.
    */
   keepAlive(wakes: boolean): void {
     if (wakes && this.isQuiescent) {
@@ -502,10 +509,11 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core. On a former leader, it also fails the writes that are still unanswered.
+   * Ticks the Raft core. After a loss of leadership, also fails the writes that are still unanswered.
    *
-   * A leader that stepped down for lack of a majority fails them at once. Any other waits briefly, because
-   * the next leader's entries usually arrive within milliseconds and show which writes were committed.
+   * If the leader stepped down for lack of a majority, the writes fail at once. Otherwise they wait briefly,
+   * because the next leader's entries usually arrive within milliseconds and show which writes were
+   * committed.
    */
   #tickCore(): void {
     const led = this.isLeader;
@@ -517,9 +525,9 @@ export class Replica {
   }
 
   /**
-   * How long a deposed leader waits to learn whether its writes were committed. It learns that by applying
-   * the next leader's entries, which must first reach its own disk. So it waits longer while a flush is
-   * running.
+   * How many ticks a deposed leader waits to learn whether its writes were committed. The next leader's
+   * entries give the answer, but must be flushed to this node's disk first. So the wait is longer during a
+   * flush.
    */
   get #ticksToLearn(): number {
     const timeouts = this.#logWrites.isFlushing ? SLOW_DISK_TIMEOUTS : LEARNING_TIMEOUTS;
@@ -571,8 +579,8 @@ export class Replica {
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
-    // The lost replicas may have issued revisions that this replica never saw. `revisionAt` is above all of
-    // them, so continuing from there uses no revision twice.
+    // The lost replicas may have issued revisions that this replica never saw. To avoid reusing one, jump to
+    // a revision derived from the current time, which is higher than any issued so far.
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
@@ -616,7 +624,8 @@ export class Replica {
     this.splits.proposer?.advance();
     this.#isCounting &&= this.#deps.sizeLimits!.count();
     if (this.#isCounting) this.#deps.wake(this);
-    // A former leader calls `proposeWrites` without delay, because there it only fails the queued writes.
+    // Queued writes normally wait for `mayPropose`. If this replica is not the leader, `proposeWrites` just
+    // fails them, so there is no reason to wait.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
     // Take only one Output per turn, so that its committed entries are applied before the next Output brings
@@ -694,7 +703,8 @@ export class Replica {
    *
    * - `flushedIndex`: the last entry that the engine has on disk. A restart needs the later entries.
    * - `oldestSegmentMax`: the first log segment that must be kept for clients that watch changes.
-   * - `mayForget`: the log is too large, so drop even entries that a member lacks. It will get a snapshot.
+   * - `mayForget`: whether to drop even entries that a lagging member lacks, because the log is too large.
+   *   That member then needs a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
     if (this.#installer.isInProgress) return;
@@ -702,9 +712,9 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
-    // `mayForget` is ignored after a split, until the cluster metadata shows that split. A lagging member
-    // must apply the split's entry to create its replica of the new group, and a snapshot would skip that
-    // entry.
+    // After a split, keep the entries that lagging members need, even with `mayForget`. A member creates its
+    // replica of the new group by applying the split's entry, and a snapshot would skip that entry. This
+    // holds until the cluster metadata records the split.
     const needed =
       mayForget && this.splits.isRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
@@ -737,8 +747,9 @@ export class Replica {
 
   /**
    * On a leader, makes the next membership change toward `desired`, unless a change is in progress. Returns
-   * `true` if more changes remain; call it again soon then. `declining` lists the nodes that do not want to
-   * lead.
+   * `true` if more changes remain, in which case the caller should call again soon.
+   *
+   * A leader that is to be removed first hands over its leadership, but never to a node in `declining`.
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.splits.allowsMemberChanges) return false;
@@ -764,8 +775,8 @@ export class Replica {
   }
 
   /**
-   * Is `false` if this node once deleted a replica of the group, and the new replica's log has not caught up
-   * with the deleted one. During that time, `members` may be out of date.
+   * Whether this replica's log is at least as up to date as that of any replica of the group that this node
+   * has deleted earlier. If not, `members` may be out of date.
    */
   get hasFormerLog(): boolean {
     return this.#core.hasFormerLog;
@@ -834,9 +845,9 @@ export class Replica {
   }
 
   /**
-   * Proposes an entry that advances the log time. A read needs one if its key has expired by the clock but
-   * not yet by the log time. If a read has used several shards, the entry also forbids automatic splits (a
-   * pin).
+   * Proposes the entry that a waiting read needs. The entry advances the log time, for a read whose key has
+   * expired by the clock but not yet by the log time. If a read needs the group pinned (never split
+   * automatically), the entry also carries the `pin` command.
    */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 

@@ -22,8 +22,9 @@ import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-condi
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
 /**
- * SET with a condition on the value, such as IFEQ. It executes on a transaction, because no request of the
- * binary protocol combines such a condition with SET's other options.
+ * SET with a condition on the old value, such as IFEQ. A plain SET is translated into a request of the binary
+ * protocol, but no such request combines this condition with SET's other options. So this form runs as
+ * `setIf`.
  */
 const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
 

@@ -57,8 +57,8 @@ interface WaitedKey {
 const LATE_AFTER_MS = 100;
 const WAKE_AGAIN_MS = 200;
 /**
- * A blocked client's node repeats the command periodically and at its timeout. If a repetition is overdue by
- * this long, the client is assumed to be gone, and its waiter is removed.
+ * While a client is blocked, its node sends the command again periodically, and once more at the timeout. If
+ * the command is overdue by this long, the client is assumed to be gone, and its waiter is removed.
  */
 const GRACE_MS = 5_000;
 
@@ -93,8 +93,8 @@ export class Waiters {
   }
 
   /**
-   * Handles a blocking command that the coordinator has run, for one of its keys: removes the command's old
-   * waiter on that key, and adds a new one if the command still blocks.
+   * Updates the waiter on one key of a blocking command that spans several groups, after the coordinator has
+   * run the command. Removes the old waiter, and adds a new waiter if the command still blocks.
    */
   follow({ user, ticket, keyspace, key, wait }: KeyWait): void {
     const id = `${idOf(user, ticket)} ${nameOf(keyspace, key)}`;
@@ -152,8 +152,8 @@ export class Waiters {
   }
 
   /**
-   * Wakes the consumers that a write has made ready. The write is not committed yet, which is safe because
-   * the consumers' commands will follow it in the log.
+   * Wakes the clients, such as those in BLPOP, for which a write has added elements. Waking them before the
+   * write is committed is safe, because their repeated commands come after the write in the log.
    */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void {
     const released = this.#released;
@@ -213,8 +213,8 @@ export class Waiters {
   }
 
   /**
-   * Marks a woken consumer as late, because it may never repeat its command, and wakes the next consumer of
-   * each of its keys.
+   * Stops waiting for a woken client that may never repeat its command. Wakes the next client in line on each
+   * of the waiter's keys.
    */
   #markLate(waiter: Waiter): void {
     if (waiter.state !== "woken" || waiter.consumer === undefined || !this.#isListed(waiter)) return;

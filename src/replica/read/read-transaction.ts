@@ -19,7 +19,10 @@ export interface ReadTime {
   clockMs: number;
   /** The wall-clock time. It equals `clockMs`, unless the log time is ahead of the wall clock. */
   wallMs: number;
-  /** Whether meeting a key that has expired by `clockMs`, but not yet by `logMs`, makes the read invalid. */
+  /**
+   * If true, the read must be repeated when it meets a key whose deadline lies between `logMs` and `clockMs`.
+   * Such a key has expired by the clock, but not yet by the log time.
+   */
   checksClockExpiry: boolean;
 }
 
@@ -62,8 +65,8 @@ export class ReadTransaction implements Transaction {
   }
 
   /**
-   * Starts the next transaction. To bound its time, a scan may return a short page once it has skipped
-   * `deletedKeysMax` deleted keys.
+   * Starts the next transaction. A scan may stop early, with a short page, after skipping `deletedKeysMax`
+   * deleted keys. This limits how long one scan takes.
    */
   begin(
     home: ShardId,
@@ -111,9 +114,9 @@ export class ReadTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
-      // A field of this hash may have expired by the clock but not by the log time, so the read must be
-      // repeated. Report the key as missing to end this useless attempt early. Otherwise a long read would go
-      // on, and keep a snapshot open.
+      // A field of this hash may have expired by the clock but not yet by the log time, so the whole read
+      // will be repeated. Pretend that the key is missing, so that this attempt ends early instead of reading
+      // a large hash for nothing.
       this.metOverdueKey = true;
       return undefined;
     }
@@ -182,7 +185,7 @@ export class ReadTransaction implements Transaction {
   findKept(): undefined {}
   keep(): void {}
 
-  // A read has no writes to undo, and its reply is not logged.
+  // These methods of `Transaction` undo writes or check size limits. A read needs neither.
   savepoint(): void {}
   expectRoom(): void {}
   rollBack(): void {}

@@ -40,8 +40,8 @@ export class SnapshotExchange {
   /** The members that are catching up after a snapshot. Allocated lazily, since most replicas send none. */
   #catchUps: Map<NodeId, CatchUp> | undefined;
   /**
-   * The number of streams begun, which serves as the stream id. It starts again after a restart. That is
-   * safe, because a stream also has a term, and a restarted node never leads the same term again.
+   * The number of snapshot streams begun, which serves as the stream id. Ids repeat after a restart. This is
+   * safe because streams are identified by id and term, and a restarted node never leads the same term again.
    */
   #begun = 0;
 
@@ -51,9 +51,10 @@ export class SnapshotExchange {
   }
 
   /**
-   * Begins to send a snapshot of the group's current state. Ends an earlier stream to the same node, because
-   * the receiver handles only one, and two would keep interrupting each other. If the budget has no room,
-   * `tick` begins the stream later. Must be called when the engine holds exactly the applied entries.
+   * Begins to send a snapshot to the node `to`. If this node already sends too many streams, `tick` begins
+   * the stream later. Call this method only while the engine holds exactly the applied entries.
+   *
+   * An earlier stream to `to` is ended, because a receiver handles only one stream at a time.
    */
   begin(to: NodeId, term: Term): void {
     const { self, group, clock, space, sizes, budget, log, send } = this.#deps;
@@ -140,8 +141,8 @@ export class SnapshotExchange {
       const replica = replicas.find(({ node }) => node === to);
       // The node was removed, or has caught up without a snapshot.
       if (replica?.state !== "snapshot") continue;
-      // A stream to an unreachable member would take the place of a useful one until it times out. The Raft
-      // core asks for a snapshot again once the member is back.
+      // Only a few streams may run at once, so do not waste one on an unreachable member. The Raft core asks
+      // for a snapshot again once the member is back.
       if (replica.active) this.begin(to, term);
       else failed.push(to);
     }

@@ -27,9 +27,9 @@ export interface SessionLimits {
   /** The maximum number of sessions of a shard. Opening one more evicts the least recently used one. */
   readonly sessionsMax: number;
   /**
-   * Limits the unacknowledged responses of a shard, which are copied into every sealed memtable and snapshot.
-   * A response with a long value counts as several. Beyond the limit, the least recently used session is
-   * evicted.
+   * The maximum number of unacknowledged responses that a shard keeps. Beyond it, the least recently used
+   * session is evicted. A long response counts as several. The limit is needed because the responses are
+   * copied into every sealed memtable and snapshot.
    */
   readonly responsesMax: number;
 }
@@ -53,8 +53,8 @@ export const SESSION_EXPIRED = errorResponse(
  */
 const INLINE_BYTES_MAX = 256;
 /**
- * A long response counts as several toward `responsesMax`: as one for every 64 bytes of a value in memory, or
- * for every 16 KiB of a value in the engine.
+ * How a response's value counts toward `responsesMax`: every 64 bytes in memory count as one response, and so
+ * do every 16 KiB in the engine.
  */
 const INLINE_BYTES_PER_RESPONSE = 64;
 const STORED_BYTES_PER_RESPONSE = 16 * 1024;
@@ -102,8 +102,8 @@ export class SessionTable {
       if (session.lastUsedMs + this.#limits.idleMs < timeMs) this.#evict(session);
     }
     while (this.#sessions.size >= this.#limits.sessionsMax) this.#evict(this.#leastRecentlyUsed(undefined));
-    // Ids start at the current time. If a cluster is recreated on the same addresses, its ids then differ
-    // from those that old clients still use.
+    // Derive the id from the current time. If ids began at 1, a cluster that is recreated on the same
+    // addresses would hand out ids that clients of the old cluster still use.
     const id = Math.max(this.#next, Math.floor(timeMs));
     this.#next = id + 1;
     this.#sessions.set(id, { id, lastUsedMs: timeMs, acknowledgedBelow: 1, responses: new Map() });

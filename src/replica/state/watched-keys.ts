@@ -12,7 +12,8 @@ const KEYS_MAX = 16_384;
  */
 export class WatchedKeys {
   /**
-   * No key of the shard was deleted after this revision. It serves as the version of a key that is missing.
+   * An upper bound on the revision of the shard's last deletion. A missing key has no revision of its own, so
+   * a read reports this number instead, which lets the reader notice a deletion.
    */
   deletedAt = 0;
   /** Distinguishes the tokens of this replica from those of others. */
@@ -43,8 +44,8 @@ export class WatchedKeys {
   }
 
   /**
-   * Whether the key is unchanged since `token` was issued. `exists` says whether the key exists now, so that
-   * expiry counts as a change.
+   * Whether the key is unchanged since `token` was issued. `exists` says whether the key exists now: a key
+   * that existed at WATCH and has since expired counts as changed.
    */
   isUnchanged(engineKey: Uint8Array, exists: boolean, token: string): boolean {
     const [counter, id] = token.split(" ");

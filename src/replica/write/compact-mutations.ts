@@ -29,9 +29,9 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    // Keep the expiry index correct. If `k` has a deadline, the first put of `put k 1, put k 2` removes `k`
-    // from that index, using `indexedDeadline`. The first put is dropped here, so the second takes over its
-    // `indexedDeadline`. That is unnecessary if a `clear` between the two puts empties the index.
+    // The dropped mutation would have removed the key's old deadline (`indexedDeadline`) from the expiry
+    // index. Pass that job on to the mutation that overwrites it. A `clear` between the two mutations empties
+    // the index anyway.
     if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }

@@ -243,8 +243,8 @@ export class Executor implements EntryBuilder {
     try {
       if (takesLocks) return undefined;
       if (!this.#misses(request)) return this.#participant?.read(request, logMs);
-      // The data is on disk. `takeWait` clears the note of the miss, and its result is dropped: the write
-      // queue will run the request again and wait for the disk.
+      // The data is on disk, so leave the request to the write queue, which can wait for the disk. Call
+      // `takeWait` only to reset `hasMissed` for the next request.
       this.#deps.machine.data.disk!.takeWait();
       return undefined;
     } catch (error) {
@@ -384,8 +384,8 @@ export class Executor implements EntryBuilder {
     this.#transaction.forgetCollections();
     const outcome = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
     this.#log(stamp, outcome.response, encoder, outcome.revision);
-    // Clients blocked in commands such as BLPOP must not read half-restored collections. Announcing a `clear`
-    // wakes them all now; they repeat their commands, and are refused.
+    // When a restore begins, wake all clients that are blocked in commands such as BLPOP, by announcing a
+    // `clear`. Their repeated commands are refused, so no client reads a half-restored collection.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(outcome.editedBytes);
@@ -398,8 +398,8 @@ export class Executor implements EntryBuilder {
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
-    // Revision 0 means that the group still stores its state in an old format without locks. An empty record
-    // raises the revision, and so switches to the current format.
+    // A group keeps the revision 0 while it uses the storage format of earlier versions, which cannot hold
+    // locks. Log an empty record, which switches the group to the current format.
     if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({

@@ -25,7 +25,7 @@ export interface CoordinatorWrite {
   /** Set only if `commands` includes a `commit`. */
   readonly commit?: {
     /**
-     * Lower bounds for the entry's log time (`timeMs`), and for the group's revision after it (`revision`).
+     * The entry's log time must be at least `timeMs`, and the group's revision rises to at least `revision`.
      */
     readonly timeMs: number;
     readonly revision: number;

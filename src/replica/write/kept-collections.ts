@@ -12,9 +12,9 @@ const KEY_BYTES_MAX = 512;
  * A cache of the collections that a group's leader keeps decoded between commands
  * (`docs/internals/decisions/page-caches.md`).
  *
- * The cached collections include writes that may not be committed yet, so read-only requests must not use
- * them. Each change is also a mutation in the overlay, so the leader can drop a collection at any time. It
- * does so when something other than the collection's own `save` replaces or deletes the key.
+ * The cached collections may include uncommitted writes, so read-only requests must not use the cache.
+ * Dropping a collection is always safe, because all its changes are also in the overlay. A collection is
+ * dropped when a command such as SET or DEL replaces or deletes its key.
  */
 export class KeptCollections {
   readonly #pages: KeptPages;
@@ -30,7 +30,7 @@ export class KeptCollections {
     this.#names = names;
   }
 
-  /** Returns the key's kept collection, if any. The caller must check whether it has expired. */
+  /** Returns the key's cached collection, if any. The caller must check whether the key has expired. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
     const found = this.#collections?.get(keyspaceShardOf(shard, keyspace))?.get(this.#names.nameOf(key));
     if (found === undefined || found.isEdited) return undefined;
