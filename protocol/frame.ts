@@ -12,7 +12,7 @@ import type { ByteWriter } from "./cbor.ts";
 import { ProtocolError } from "./errors.ts";
 import { asUint8Array } from "./uint8-array.ts";
 
-/** A received frame. `body` is a view of a received buffer or of a copy. */
+/** A received frame. `body` may be a view of a larger receive buffer. */
 export interface Frame {
   readonly type: number;
   readonly flags: number;
@@ -40,8 +40,8 @@ export const FLAG_CALLER = 4;
  */
 export const FLAG_CLOCK = 8;
 /**
- * Set in addition to `FLAG_CLOCK` if the clock value is followed by a limit: the highest timestamp that a
- * replica may give to this write.
+ * Set on a leaderless write, in addition to `FLAG_CLOCK`, if a time limit follows the clock value. The limit
+ * is the highest timestamp that a replica may give to the write.
  */
 export const FLAG_LIMIT = 16;
 
@@ -102,7 +102,10 @@ export class FrameReader {
     return this.#bufferedBytes;
   }
 
-  /** Adds received bytes. The reader owns them from now on; frames are views of them. */
+  /**
+   * Adds received bytes. The caller must not modify or reuse `chunk`, because the returned frames are views
+   * of it.
+   */
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
     this.#bufferedBytes += chunk.length;

@@ -14,7 +14,10 @@ export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipel
 
 /** Consecutive commands of one connection. */
 export interface Pipeline {
-  /** The name of the connection's keyspace ("0" for the default one), or `undefined` if none was sent. */
+  /**
+   * The name of the connection's keyspace ("0" for the default one), or `undefined` if the request names no
+   * keyspace.
+   */
   readonly database: string | undefined;
   /**
    * The scripts that the steps run with EVALSHA. If `text` is missing, the leader looks `sha` up in its
@@ -46,9 +49,9 @@ export interface Ticket {
 }
 
 /**
- * Says that a blocking command, such as BLPOP, has found no data. The client's node waits until the leader
- * tells it to send the command again. If the command times out first, the client gets the reply in
- * `CallResult.replies`.
+ * Says that a blocking command, such as BLPOP, has found no data. The client's node holds back the reply in
+ * `CallResult.replies`, and sends it only if the command times out. Until then, the leader may tell the node
+ * to retry the command.
  */
 export interface Blocked {
   readonly order: number;

@@ -15,7 +15,8 @@ const ITEM_BYTES = 64;
 const PINNED_TIMES_MAX = 2;
 
 /**
- * Estimates the memory that a request occupies, without the rest of any buffer that its bytes are views of.
+ * Estimates the memory that a request occupies. A key or value that is a view of a larger buffer counts with
+ * its own length only.
  */
 export function bytesOfRequest(request: ClientRequest): number {
   let bytes = REQUEST_BYTES;
@@ -36,9 +37,9 @@ export function bytesOfRequest(request: ClientRequest): number {
 }
 
 /**
- * Returns a deep copy of `request` if its keys or values are views of a much larger buffer, so that the
- * buffer can be freed. Otherwise returns `request`. Use this for a request that outlives those that arrived
- * in the same buffer.
+ * Returns a deep copy of `request` if its keys or values are views of a much larger buffer, and otherwise
+ * `request` itself. Call it before a request waits for long, so that one small request does not keep a whole
+ * receive buffer in memory.
  */
 export function unpinned<Request extends ClientRequest>(request: Request): Request {
   // Copying a pipeline from a Redis client of this node would free nothing, because the client's connection

@@ -9,8 +9,8 @@ import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
 /**
- * The commit or abort of a batch. `waits` tells the participants on which keys blocking commands, such as
- * BLPOP, begin or stop waiting.
+ * The commit or abort of a batch. `waits` lists the keys on which blocking commands, such as BLPOP, begin or
+ * stop waiting.
  */
 export interface Outcome extends CommitRecord {
   readonly waits: readonly KeyWait[];
@@ -46,9 +46,11 @@ export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
 }
 
 /**
- * The second phase of two-phase commit: sends the outcomes of batches to their participants, until each has
- * acknowledged them. A shard gets its outcomes one at a time and in order, because it ignores a batch once it
- * has heard of a later one.
+ * The second phase of two-phase commit: sends each batch's outcome (commit or abort) to the participants, and
+ * retries until all have acknowledged it.
+ *
+ * A shard that has heard of batch 8 ignores batch 7. So each shard gets its outcomes one at a time and in
+ * order.
  */
 export class Finisher {
   readonly #deps: CoordinatorDependencies;
@@ -68,8 +70,8 @@ export class Finisher {
   }
 
   /**
-   * Whether a shard has yet to acknowledge the latest batch's outcome, which normally delays the next batch.
-   * Shards that have timed out are ignored.
+   * Whether the next batch should wait, because a shard has not acknowledged the latest batch's outcome. A
+   * shard that is overdue does not count.
    */
   get isBusy(): boolean {
     const last = this.#finishes.at(-1);
@@ -85,9 +87,8 @@ export class Finisher {
   }
 
   /**
-   * Returns `undefined` unless the shard's group is overdue with acknowledging a batch's outcome. If it is
-   * overdue, returns the time at which the wait began. An overdue group is probably unavailable, so new
-   * batches do not ask it for locks.
+   * If the shard's group is overdue with acknowledging a batch's outcome, returns the time at which the wait
+   * began. An overdue group is probably unavailable, so new batches do not ask it for locks.
    */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {

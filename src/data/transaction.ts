@@ -34,8 +34,9 @@ export interface Transaction extends PageStore {
   /** The wall-clock time of the same moment as `nowMs`. Clients give and get deadlines in wall-clock time. */
   readonly wallMs: number;
   /**
-   * A hash field has expired if its deadline is at most `expiredMs`. In a read, this is the time of the last
-   * applied entry, which may be earlier than `nowMs`.
+   * The time for the expiry of hash fields: a field has expired if its deadline is at most `expiredMs`. In a
+   * read-write transaction, it equals `nowMs`. In a read-only one, it is the time of the last applied entry,
+   * which may be earlier.
    */
   readonly expiredMs: number;
 
@@ -88,8 +89,8 @@ export interface Transaction extends PageStore {
    */
   importMark(shard: ShardId): Uint8Array | undefined;
   /**
-   * Stores an import's position in a shard, or deletes the position if `value` is `undefined`. Clearing the
-   * shard in the default keyspace also deletes it.
+   * Stores the position that an import has reached in a shard, or deletes the position if `value` is
+   * `undefined`. `clear(shard)` in the default keyspace also deletes the position.
    */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
   /**
@@ -109,8 +110,9 @@ export interface Transaction extends PageStore {
   keep(key: Uint8Array, decoded: DecodedCollection): void;
   /**
    * Overwrites the metadata of a collection that the command has opened, without reading the old value.
-   * `indexedDeadline` is the earliest old deadline of the key and its fields, which is needed to remove the
-   * key's old entry from the expiry index.
+   *
+   * `indexedDeadline` is the deadline under which the expiry index lists the key before this write: the
+   * earliest deadline of the key and its fields. The write removes that index entry.
    */
   replaceMetadata(
     key: Uint8Array,
@@ -122,16 +124,17 @@ export interface Transaction extends PageStore {
   /**
    * Applies `splices` to the metadata of a collection that the command has opened.
    *
-   * The total size of the values that a step edits is limited, and `editedBytes` is added to that total. To
-   * count each key once, pass the metadata's size for the key's first edit, and 0 for later edits.
+   * `editedBytes` counts toward the limit on the total size of the values that one step edits. Each key must
+   * count only once: pass the metadata's size for a key's first edit, and 0 for later edits.
    */
   editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
   /** Returns a token for WATCH, to pass to `isUnchanged` later. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
   /**
-   * Returns a number that stands in for the revision of a missing key. It is at least the revision at which
-   * the key was deleted, so a reader can notice a deletion. Available only in a read-only transaction.
+   * Returns a substitute for the revision of a missing key. The result is at least the revision of the key's
+   * deletion, so a reader that compares revisions notices the deletion. Available only in a read-only
+   * transaction.
    */
   versionOfMissing(key: Uint8Array): number;
   /**
@@ -157,10 +160,14 @@ export interface Transaction extends PageStore {
    * Counts a step's reply toward the step's size limit, because the log stores replies too. Must be called
    * after each step. Throws if the step is too large.
    *
-   * LMOVE passes a negative size, so that an element that it both writes and returns counts only once.
+   * A negative size gives a discount. LMOVE uses one, because its element is in both the writes and the
+   * reply, and must count only once.
    */
   reserve(replyBytes: number): void;
-  /** Whether the writes and replies so far fill a log record. If so, the pipeline must end. */
+  /**
+   * Whether the writes and replies so far fill a log record. If so, the remaining steps of the pipeline are
+   * left for another request.
+   */
   readonly isFull: boolean;
   /** Whether the writes so far have used up the space that was left under the keyspace's size limit. */
   readonly lacksRoom: boolean;
@@ -191,18 +198,18 @@ export interface PageStore {
   /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**
-   * Reads a page, which is borrowed until the next call of any method.
+   * Reads a page. The bytes are borrowed until the next call of any method.
    *
-   * `revision` must be at least the revision of the page's last write. It allows a shortcut: if that revision
-   * is applied already, the leader need not look for the page among its unapplied writes.
+   * `revision` must be at least the revision of the page's last write. If `revision` is applied already, the
+   * leader can then skip the search for the page among its unapplied writes.
    */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
   deletePage(shard: ShardId, id: number, page: number): void;
   /**
-   * Copies all pages of a collection, and returns the id of the copy. Only the instruction to copy is logged,
-   * and each replica copies the pages from its own data.
+   * Copies all pages of a collection, and returns the id of the copy. The log holds only the instruction to
+   * copy, not the pages: each replica copies them from its own data.
    */
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number;
 }
@@ -224,8 +231,9 @@ export interface ShardScope {
   /** Whether all shards in scope belong to one group, as `copyPages` requires. False at the coordinator. */
   readonly isOneGroup: boolean;
   /**
-   * Declares the shard of the next step. If the step also uses another shard, it spans shards, which may pin
-   * the group. Pass `undefined` to exempt a command such as MSET, which can be divided among groups.
+   * Declares the shard of the next step. A later `use` of any other shard marks the step as spanning shards,
+   * which may turn off the group's automatic splits. Pass `undefined` for a command that may be executed
+   * shard by shard, such as MSET: it never counts as spanning shards.
    */
   confine(shard: ShardId | undefined): void;
   /**
@@ -258,10 +266,9 @@ export interface ShardScope {
    */
   allowMisses(allows: boolean): void;
   /**
-   * Returns and clears the error of the first obstacle that the step has met: a lock, a key of another group,
-   * or data that is not in memory. A script or a MULTI block may continue after that error, but the step must
-   * be rolled back. The step runs again once the lock is released or the data is fetched, or it runs at the
-   * coordinator.
+   * Returns and clears the error of the step's first obstacle: a locked key, a key of another group, or data
+   * that is not in memory. If there was an obstacle, the caller must roll the step back, even if a script has
+   * caught the error. The step then runs again later, or at the coordinator.
    */
   takeObstacle(): ErrorResponse | undefined;
 }
@@ -281,13 +288,16 @@ export interface KeyEntry {
   /** The deadline in log time, or 0 for none. */
   readonly expiresAt: number;
   /**
-   * The revision of the key's last write. Revisions need feature level 3: below that level this is 0, and
-   * after the upgrade, keys that were written before it report 1.
+   * The revision of the key's last write. It is 0 below feature level 3, which introduced revisions. After an
+   * upgrade to that level, the keys from before the upgrade have revision 1.
    */
   readonly revision: number;
   /** Whether the value is the metadata of a collection instead of a string. */
   readonly isCollection: boolean;
-  /** Set if the coordinator has not fetched the string's value. Reading `value` then aborts the command. */
+  /**
+   * Set if the coordinator has locked a string key without fetching its value. Reading `value` then ends the
+   * trial run, which is repeated after the value is fetched.
+   */
   readonly lacksValue?: true;
 }
 

@@ -47,7 +47,6 @@ interface RouterDependencies
   readonly requirements: Requirements;
 }
 
-/** Builds the router and the handlers to which it dispatches requests. */
 export function buildRouter(
   services: Services,
   dependencies: RouterDependencies,

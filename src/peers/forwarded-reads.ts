@@ -82,8 +82,8 @@ export class ForwardedReads {
   }
 
   /**
-   * Whether the output has room for another long value. Long values may fill only an eighth of the limit,
-   * because every short response has to wait behind them.
+   * Whether the connection has room for another long value. A short response has to wait behind the values
+   * that were sent before it, so long values may fill only an eighth of the connection's buffer.
    */
   get #hasRoom(): boolean {
     return this.#output.unreadBytes + this.#expectedBytes < this.#limits.replyBytesMax / 8;

@@ -15,14 +15,17 @@ import { NOTHING } from "./outbox.ts";
 import type { Install, LogReader, ReceivedSnapshot } from "./types.ts";
 
 /**
- * The log as the Raft core sees it, in two parts. The core's owner (the replica) stores the first part, which
- * the core reads through a `LogReader`. The tail follows: new entries in memory, which the next `Output`
- * hands to the owner. If the tail overlaps the stored entries, it replaces them from its first index on.
+ * The log as the Raft core sees it. It has two parts:
  *
- *     firstIndex ... delivered ≤ min(commit, persisted)   persisted < tail ... lastIndex
+ * - The stored entries. The core's owner (the replica) keeps them, and the core reads them through a
+ *   `LogReader`.
+ * - The tail: new entries in memory, which the next `Output` hands to the owner to store.
  *
- * A snapshot newer than the log replaces it entirely (Raft §7). The owner's old log is ignored from then on,
- * even before the owner got the `Install`.
+ * If the tail begins at an index that is stored already, the stored entries from that index on are obsolete.
+ * An entry in the tail is never durable yet, and an entry is applied only once it is committed and durable.
+ *
+ * A snapshot that is newer than the log replaces the whole log (Raft §7). The core ignores the stored entries
+ * from that moment, even before the owner has installed the snapshot.
  */
 export class RaftLog {
   readonly #owner: LogReader;
@@ -45,8 +48,8 @@ export class RaftLog {
   #delivered: LogIndex;
 
   /**
-   * All of `stored` must be durable. `commit` and `applied` are the last indexes known to be committed and
-   * applied. `membership` is the configuration at `applied`, or at the start of the log.
+   * All entries of `stored` must be durable. `commit` and `applied` are the last indexes known to be
+   * committed and applied. `membership` is the configuration at `applied`, or at the start of the log.
    */
   constructor(stored: LogReader, membership: Membership, commit: LogIndex, applied: LogIndex = INDEX_ZERO) {
     assert(
@@ -280,8 +283,8 @@ export class RaftLog {
   }
 
   /**
-   * The index of the next entry to apply. Compacted entries are skipped, because only applied entries are
-   * ever compacted.
+   * The index of the next entry to apply. Compacted entries are applied already, so the result is at least
+   * `firstIndex`.
    */
   #nextToDeliver(): LogIndex {
     return logIndex(Math.max(this.#delivered + 1, this.#stored.firstIndex));

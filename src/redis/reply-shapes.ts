@@ -21,9 +21,9 @@ export const SHAPE = {
   /** boolean → the type name "string" or "none". */
   type: 5,
   /**
-   * Like `value`, but for a write such as GETSET. When a reply does not fit into the output buffer, the
-   * connection may drop it and repeat the GET later. This shape forbids that, because a write must run only
-   * once.
+   * value → bulk string, or null, for a write such as GETSET. With the shape `value`, the connection may drop
+   * a reply that does not fit into its buffer and run the command again. A write must not run twice, so it
+   * needs a separate shape.
    */
   oldValue: 6,
   /** integer in milliseconds → rounded seconds. The -1 and -2 of TTL stay unchanged. */

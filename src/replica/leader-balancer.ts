@@ -15,11 +15,11 @@ const TRANSFERS_MAX = 4;
 export type LeaderPreference = (group: GroupId) => readonly NodeId[];
 
 /**
- * Spreads leaders over the nodes. Every group prefers one of its voters: the first one in `LeaderPreference`,
- * or else one chosen by the group's id. The preferred voter campaigns first in a new group. If another node
- * leads, it hands over once the preferred voter is connected and has the whole log.
+ * Spreads leaders over the nodes. Every group has a preferred voter: the first voter that `LeaderPreference`
+ * lists, or else one chosen by the group's id. In a new group, the preferred voter campaigns first. Any other
+ * leader transfers its leadership once the preferred voter is connected and has the whole log.
  *
- * Nodes that decline to lead, because their disk is slow or they are stopping, are given no leadership.
+ * The balancer gives no leadership to a node that declines to lead, for example because its disk is slow.
  */
 export class LeaderBalancer {
   readonly #self: NodeId;
@@ -32,7 +32,10 @@ export class LeaderBalancer {
   /** The groups whose leadership an operator has moved to this node, and the time until which it stays. */
   readonly #held = new Map<Replica, number>();
 
-  /** In a new group, the preferred voter campaigns once a majority has been connected for `settleMs`. */
+  /**
+   * `settleMs` delays the first election of a new group: the preferred voter campaigns once it has been
+   * connected to a majority for that long.
+   */
   constructor(self: NodeId, settleMs: number, preference: LeaderPreference) {
     this.#self = self;
     this.#preference = preference;
@@ -69,8 +72,8 @@ export class LeaderBalancer {
   }
 
   /**
-   * Keeps a leadership that an operator has moved to this node, for `HELD_MS` or until the preferred member
-   * disconnects.
+   * Stops the balancer from undoing an operator's transfer of leadership to this node. The hold ends after
+   * `HELD_MS`, or when the group's preferred voter disconnects.
    */
   hold(replica: Replica, nowMs: number): void {
     this.#held.set(replica, nowMs + HELD_MS);
@@ -111,9 +114,9 @@ export class LeaderBalancer {
   }
 
   /**
-   * Returns a follower that is caught up and willing to lead, or `undefined` if there is none or this node
-   * does not lead. The choice is not random, because a follower chosen by an earlier call may already be
-   * campaigning.
+   * Returns a follower that is caught up and willing to lead. Returns `undefined` if there is none, or if
+   * this node does not lead. The choice is deterministic, so that a repeated call does not make a second
+   * follower campaign against the first.
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;

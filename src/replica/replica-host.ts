@@ -70,8 +70,8 @@ export interface HostDependencies {
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
   /**
-   * Whether the clock can be trusted for the timestamps of new entries. If not, writes wait, which takes at
-   * most a second.
+   * Whether the wall clock can be trusted for the timestamps of new entries. After a start or a jump of the
+   * clock, this is false for at most a second, and writes wait.
    */
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
@@ -107,15 +107,19 @@ const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /**
- * Once a long command has blocked the event loop for this fraction of `silentLeaderMs`, quiescent replicas
- * wake up and send heartbeats too. That is early enough to prevent an election.
+ * Followers of a quiescent group start an election if the leader's node is silent for `silentLeaderMs`. To
+ * prevent that, quiescent leaders wake up and send heartbeats once a long command has blocked the event loop
+ * for this fraction of that time.
  */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
-  /** Limits the time that Redis commands take in a turn. It is renewed between the writes and the reads. */
+  /**
+   * Limits the time that Redis commands take in a turn. The writes and the reads of a turn each get a full
+   * budget.
+   */
   readonly budget: TurnBudget;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
@@ -135,7 +139,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #awake = new Set<Replica>();
   /** The replicas of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
   #advancing = new Set<Replica>();
-  /** Replicas with postponed reads, in round-robin order. Each answers one read and moves to the end. */
+  /**
+   * Replicas with long reads that wait for a share of `READ_BYTES_PER_TURN`. Each replica in turn answers one
+   * read and moves to the end of the set.
+   */
   readonly #postponing = new Set<Replica>();
   /** Replicas whose writes did not fit into a turn's time budget, in the order in which they will resume. */
   readonly #overBudget = new Set<Replica>();
@@ -171,7 +178,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer = new WritePacer({
       clock: env.clock,
       engine,
-      // Hold writes back while the disk is behind, but not if it is full: they must then fail, not wait.
+      // Writes wait until a slow disk catches up. On a full disk, they must fail instead of waiting.
       mustStop: () => this.#isOverwhelmed && this.readOnlyReason === undefined,
       timer: (delayMs, callback) => this.#timer(delayMs, callback),
       resume: () => {
@@ -203,7 +210,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#scheduleTick();
   }
 
-  /** Adds a replica. No other replica on this node may have one of its shards (`canTake`). */
+  /** Adds a replica. Its shards must be free on this node, which `canTake` checks. */
   add(replica: Replica): void {
     if (replica.group !== SYSTEM_GROUP) {
       const { shards } = replica;
@@ -217,21 +224,22 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
-    // A new replica sends no votes until it hears that a flush has made its log durable. Register it with the
-    // flusher now, because that flush may begin before the replica's first turn.
+    // The replica sends no votes until the flusher tells it that its log is durable. Register the replica
+    // with the flusher now, because the next flush may begin before the replica's first turn.
     this.#flusher.advanced(replica);
-    // The engine has one clock for dropping the expired keys of all groups. If this replica's log time is
-    // behind that clock, set the clock back, or the engine would drop keys that are still alive in this
-    // group.
+    // The engine drops expired keys by one clock for all groups. That clock must not be ahead of this
+    // replica's log time, or the engine would drop keys that have not expired in this group.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
     this.wake(replica);
   }
 
   /**
-   * Whether a new replica may take these shards. They must not belong to another replica here, nor still hold
-   * the data of a removed one. A replica that is installing a snapshot counts as holding its old shards until
-   * the snapshot is durable.
+   * Whether a new replica may take these shards. Returns `false` if a shard belongs to another replica on
+   * this node, or still holds the data of a removed replica.
+   *
+   * A snapshot may take shards away from a replica. Those shards become free only once the snapshot is
+   * installed.
    */
   canTake(shards: ShardRange): boolean {
     for (let shard: number = shards.first; shard < shards.end; shard++) {
@@ -247,8 +255,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   remove(replica: Replica): void {
     replica.close();
-    // Write the pages that were edited in memory to the engine now. If that happened after the replica's data
-    // is deleted, those pages would be left behind.
+    // Move the pages that were edited in memory to the engine before the replica's data is deleted. If they
+    // were written after the deletion, they would stay in the engine forever.
     this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
@@ -270,7 +278,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#replicas;
   }
 
-  /** The replicas that get ticks, in any order. The others are idle ("resting"). */
+  /** The replicas that get ticks, in any order. Idle replicas get none, and are left out. */
   get active(): Iterable<Replica> {
     return this.#active;
   }
@@ -290,7 +298,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * The shards that this node leads. Frequent callers pass `active` as `among`, to skip the idle replicas.
+   * The shards that this node leads. To skip the idle replicas, which is cheaper, pass `this.active` as
+   * `among`.
    */
   *ledShards(among: Iterable<Replica> = this.#replicas): Generator<ShardId> {
     if (this.#stopped) return;
@@ -348,7 +357,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return engine.pressure === "stop" || logStore.gatheredBytes >= GATHERED_BYTES_MAX;
   }
 
-  /** The fullest queue of writes and of reads among the replicas, and the log bytes that wait for a flush. */
+  /**
+   * The usage of three queues: the fullest write queue of any replica, the fullest read queue of any replica,
+   * and the log bytes that wait for a flush.
+   */
   get queues(): readonly QueueStatus[] {
     const { waitingRequestsMax: max, logStore } = this.#deps;
     let writes = 0;
@@ -377,8 +389,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const replica = this.#groups.get(group);
     if (this.#stopped || !this.#deps.mayTakePart()) return;
     if (replica === undefined) {
-      // The group may be the child of a split that this node has not applied yet. Only the split may create
-      // the child's replica, so the parent keeps the message until then.
+      // This group may be the child of a split that this node has not applied yet. The parent's replica then
+      // keeps the message until the split creates the child's replica.
       this.#byShard[shardOfGroup(group)]?.splits.pending?.hold(group, { message, sentMs });
       return;
     }
@@ -481,15 +493,16 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();
     advanced.clear();
-    // Seal the memtable only here, where it holds exactly the entries up to each group's applied index. A
-    // restart replays the log from that index, so it then neither skips nor repeats a write.
+    // Seal the memtable only at this point, where it holds exactly the writes up to each group's applied
+    // index. A restart replays the log from that index, and must neither skip nor repeat a write.
     engine.sealIfFull(buffer.heldBytes);
     this.pacer.update();
   }
 
   /**
-   * Starts a new time budget for commands, and records the time that the last one used. The node notices no
-   * events while it runs commands, so that time must not count as a slow disk or as a silent peer.
+   * Starts a new time budget for commands, and records how long the commands of the previous budget ran.
+   * While commands run, the node cannot notice a finished sync or a peer's message. So their time must not
+   * count toward detecting a slow disk or a silent peer.
    */
   #renewBudget(): void {
     const spentMs = this.budget.renew();
@@ -531,7 +544,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
-    // Postponed reads go first: while any are waiting, new long reads get no bytes and are postponed too.
+    // While reads from earlier turns are waiting, they get all bytes of this turn, and new long reads queue
+    // behind them.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
@@ -565,13 +579,14 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer.update();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
-      // Writes stay queued until `isTimeSettled` returns `true`. No event signals that, so retry every tick.
+      // Writes may be queued because the clock is not trusted yet (`isTimeSettled`). No event signals the end
+      // of that wait, so retry on every tick.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
     }
     for (const [leader, replicas] of this.#active.resting) {
-      // Check the size first, because `#isSilent` has a side effect: it makes the network ping the node.
+      // `#isSilent` makes the network ping the node, so call it only if a replica here follows that leader.
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
@@ -627,8 +642,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // Compacting a group's log writes a marker to the log store. Flush it, since an idle node has no other
-    // write that would.
+    // `replica.maintain` may have added compaction marks to the log store. Flush them now, because on an idle
+    // node nothing else starts a flush.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);

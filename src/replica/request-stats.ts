@@ -2,7 +2,7 @@ import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
 import type { LatencyStatus } from "../../protocol/messages.ts";
 import { WindowedLatency } from "./windowed-latency.ts";
 
-/** The length of a latency window. Figures cover the current window and the one before it. */
+/** The reported latencies cover the current window of this length and the previous one. */
 const WINDOW_MS = 30_000;
 
 /**

@@ -19,7 +19,7 @@ const NEEDS_COORDINATOR =
   "a step across Raft groups needs the coordinator, which is the leader of shard 0 (see flotilla doctor)";
 
 export interface QueueLimits {
-  /** How long a request may wait for a node that accepts it. */
+  /** A request fails if no node has accepted it within this time. */
   readonly waitMs: number;
   /** A queue holds at most this many waiting requests, times the number of shards in its group. */
   readonly waitingMax: number;
@@ -32,7 +32,7 @@ export interface QueueDependencies {
   readonly clock: Clock;
   readonly limits: QueueLimits;
   readonly network: Pick<PeerNetwork, "forward">;
-  /** Whether the node counts as lost, although no other leader may be known yet. */
+  /** Whether nothing has been heard from `node` for `limits.silentMs`, so that it is presumed dead. */
   readonly isSilent: (node: NodeId) => boolean;
   readonly scheduleRetry: () => void;
   /** This node's session in a shard. The session outlives the queue. */
@@ -44,20 +44,24 @@ export interface QueueDependencies {
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
-/** A request that is unsent after this time is assumed to be waiting for a leader to be elected. */
+/**
+ * A request that is still unsent after this time is presumably waiting for an election. From then on, it may
+ * be cancelled if its client disconnects.
+ */
 const DELAYED_MS = 100;
 
 /**
- * Sends the requests for one group in arrival order, and retries them. Before a write is sent, it gets a
- * sequence number from this node's session, so it is applied only once however often it is sent.
+ * Sends the requests for one group in arrival order, and retries them. Each write gets a sequence number from
+ * this node's session, so that a resent write is applied only once.
  *
- * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in
- * the original order. But a leader may reject write A and accept the later write B, for example when it
- * abandons a leadership transfer. If A and B may write the same key, A then fails, because a retry would
- * apply it after B.
+ * After a rejection, the queue pauses until all requests in flight are answered, and then resends in the
+ * original order.
  *
- * After a split, the queue also waits for the requests in flight. It is then replaced by one queue for each
- * new group.
+ * A leader may reject write A but accept the later write B, for example when it abandons a leadership
+ * transfer. A retry would then apply A after B. So if both may write the same key, the queue fails A.
+ *
+ * When the group splits, the queue waits for the requests in flight, and is then replaced by one queue for
+ * each new group.
  */
 export class ForwardingQueue {
   readonly #deps: QueueDependencies;
@@ -71,7 +75,10 @@ export class ForwardingQueue {
   readonly #opening = new Map<ShardId, PendingRequest>();
   /** An attempt failed, so sending waits for `retry`. */
   #isSuspended = false;
-  /** The reason for `#isSuspended` is gone, so sending resumes as soon as no request is in flight. */
+  /**
+   * Set when a retry is likely to succeed, for example after a leader change. `#isSuspended` is then cleared
+   * as soon as no request is in flight.
+   */
   #mayResume = false;
   #isSendScheduled = false;
   /** The node that has the requests in flight. */
@@ -81,8 +88,8 @@ export class ForwardingQueue {
   /** A node that has fallen silent. It gets no requests until this node hears from it again. */
   #silent: NodeId | undefined;
   /**
-   * Another replica that forwards requests to the leader while this node cannot. The relay gets only one
-   * request at a time until a request has succeeded (`#isRelayProven`).
+   * A replica on another node that passes requests on to the leader while this node cannot reach the leader.
+   * The relay gets one request at a time until the first success, which sets `#isRelayProven`.
    */
   #relay: NodeId | undefined;
   #isRelayProven = false;
@@ -225,8 +232,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Returns `false` if the request needs a sequence number, and the session is not open or its window is
-   * full.
+   * Gives the request a sequence number if it needs one. Returns `false` if the request must wait, because
+   * the session is not open yet or has too many unanswered writes.
    */
   #assignSequence(pending: PendingRequest): boolean {
     if (!this.#needsSequence(pending)) return true;
@@ -237,8 +244,9 @@ export class ForwardingQueue {
   }
 
   #needsSequence({ shard, request, session, mayHaveHappened }: PendingRequest): boolean {
-    // If the write's session has expired, the write needs a number in the new session. That is allowed only
-    // if no earlier attempt can have been applied, because the new session would not detect the duplicate.
+    // A write that was numbered in an expired session needs a number in the new session. But the new session
+    // cannot recognize duplicates from the old one, so a write that may have been applied keeps its old
+    // number.
     if (session !== 0) return session !== this.#deps.sessionOf(shard).id && !mayHaveHappened;
     return this.#mode.needsSession(shard, request);
   }
@@ -284,8 +292,8 @@ export class ForwardingQueue {
     }
     if (session === 0) return;
     stamped.stamp = NO_SESSION;
-    // If the request was rejected during the send, `#wait` has replaced it with a copy. Remove the stamp from
-    // that copy too.
+    // `#wait` may have replaced `pending.request` with a stamped copy, if the request was rejected during the
+    // send above. Remove the stamp from the copy too.
     (pending.request as typeof stamped).stamp = NO_SESSION;
   }
 
@@ -314,8 +322,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Records what the error says about the request and the session, and returns whether to send the request
-   * again.
+   * Returns whether to resend a request that has failed with `error`. As a side effect, records that the
+   * request's outcome is unknown (TIMEOUT), or that its session has ended (SESSION_EXPIRED).
    */
   #shouldRetry(pending: PendingRequest, error: ErrorName): boolean {
     switch (error) {
@@ -324,13 +332,13 @@ export class ForwardingQueue {
       case "SHUTTING_DOWN":
         return true;
       case "TOO_LATE":
-        // The leaderless write arrived after its time limit. If this node set the limit, a retry gets a new
-        // one. If the client set it, a retry would fail again.
+        // A leaderless write arrived after its time limit. A retry helps only if this node chose the limit,
+        // because the retry then gets a later limit. A client's own limit stays the same.
         return pending.limit !== undefined;
       case "OVERLOADED":
-        // Normally the client gets this error, and retries. The queue retries in two cases: if an earlier
-        // attempt may have been applied, and for a write of a Redis client, because Redis clients do not
-        // retry.
+        // Normally the error is passed on to the client, which retries. But Redis clients do not retry, so
+        // the queue retries their writes. It also retries any write whose earlier attempt may have been
+        // applied.
         return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
       case "TIMEOUT":
         pending.mayHaveHappened = isWrite(pending.request);
@@ -346,9 +354,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Whether a very large request may have made the coordinator lose its leadership, by running for so long
-   * that no heartbeats were sent. The request is not retried then, because it would stall the next
-   * coordinator too.
+   * Whether a very large request may have cost the coordinator its leadership, by running for so long that no
+   * heartbeats were sent. Such a request is not retried, because it would stall the next coordinator too.
    */
   #mayHaveDeposed({ largeSinceMs }: PendingRequest): boolean {
     const { clock, limits } = this.#deps;
@@ -356,8 +363,8 @@ export class ForwardingQueue {
   }
 
   /**
-   * Extends a request's timeout after its first failure, so that the request can wait for a new leader to be
-   * elected. It gets up to `waitMs / 2` from now, but no more than `2 * waitMs` in total.
+   * Extends a request's timeout after its first failure, to leave time for the election of a new leader. The
+   * request has at least `waitMs / 2` left afterwards, unless its total wait would exceed `2 * waitMs`.
    */
   #allowForElection(pending: PendingRequest): void {
     if (pending.hasFailedBefore) return;
@@ -411,8 +418,8 @@ export class ForwardingQueue {
   }
 
   #expire(): void {
-    // Do not time out requests that are merely queued behind the requests in flight. The requests in flight
-    // have their own timeout, so this wait is limited too.
+    // Waiting requests do not expire while they are only queued behind requests in flight. That wait cannot
+    // last forever, because the requests in flight have their own timeout.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {
@@ -445,7 +452,10 @@ export class ForwardingQueue {
     return nowMs >= this.#leaderChangedMs + FORMER_LEADER_MS;
   }
 
-  /** Queues the repeatable requests in flight for the next leader, and fails the others. */
+  /**
+   * Stops waiting for the requests in flight. Those that are safe to resend are queued for the next leader,
+   * and the others fail.
+   */
   #abandonTarget(): void {
     this.#leaveRelay();
     for (const pending of this.#inFlight.abandon()) {

@@ -1,6 +1,6 @@
 /**
- * Sends a pipeline of one step as the older, single-step request of version 0.2.0, for nodes that could not
- * accept the pipeline. The result is converted back, so the Redis server deals only with pipelines.
+ * Converts a pipeline of one step into the single-step request of version 0.2.0, for older nodes that would
+ * refuse the pipeline. The result is converted back, so the Redis server deals only with pipelines.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { type CallResult, encodeResult } from "../../protocol/client/call-codec.ts";
@@ -13,8 +13,8 @@ import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // A MULTI block of the maximum size fits into a single-step request. With a pipeline's header added, older
-  // nodes would refuse it as too large.
+  // The largest MULTI block fits into `CALL_BYTES_MAX` only without a pipeline's header. Older nodes refuse
+  // anything larger, so send it as a single step.
   if (pipeline.bytes > CALL_BYTES_MAX) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
 }
@@ -28,8 +28,8 @@ export function sendSingleStep(
 ): void {
   const { steps, scripts } = request.pipeline as LocalPipeline;
   if (scripts.some(({ text }) => text === undefined)) {
-    // A single-step request must carry the text of each script, and here only a hash is known. Answer with no
-    // replies, which makes the caller repeat the request with the texts.
+    // A single-step request must carry the text of each script, but this pipeline has only a script's hash.
+    // An empty list of replies tells the caller to repeat the request with the texts.
     sink.reply(requestId, responseOf({ replies: [], messages: [] }));
     return;
   }

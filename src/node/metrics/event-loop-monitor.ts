@@ -1,6 +1,9 @@
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
 
-/** Measures the delay of the event loop as the lateness of each tick, which needs no timer of its own. */
+/**
+ * Measures the delay of the event loop by how late each tick arrives. It reuses the node's ticks, so it needs
+ * no timer.
+ */
 export class EventLoopMonitor {
   readonly delays = new DurationHistogram();
   readonly #tickMs: number;

@@ -72,9 +72,9 @@ export class LockTable {
   }
 
   /**
-   * Whether the shard still accepts requests of the batch `id`. It stops once it has finished that batch or
-   * seen a later one. Otherwise a late `lockKeys` would take locks that are never released, and a repeated
-   * `finishBatch` would apply its writes twice.
+   * Whether the shard still accepts requests of the batch `id`. A shard refuses a batch that it has finished,
+   * and any batch older than the latest one that it has seen. Without this check, a late `lockKeys` would
+   * take locks that are never released, and a repeated `finishBatch` would apply the writes twice.
    */
   accepts(shard: ShardId, id: BatchId): boolean {
     const locks = this.#shards?.get(shard);

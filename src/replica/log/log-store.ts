@@ -70,13 +70,13 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
 };
 
 /**
- * A spare is a preallocated file for a later segment. The store asks for one when the newest segment is
- * filled to this fraction.
+ * Once the newest segment is filled to this fraction, the store prepares a spare: a preallocated file for a
+ * later segment.
  */
 const SPARE_FROM = 1 / 32;
 /**
- * A new spare file must be filled with zeros, which doubles the bytes written. An old segment's file can be
- * reused without that. The limit is 2, so that an old file can be kept while a new spare already exists.
+ * The limit leaves room to keep an old segment's file in addition to one new spare. Reusing an old file is
+ * cheaper, because a new spare must first be filled with zeros.
  */
 const SPARES_MAX = 2;
 
@@ -146,8 +146,8 @@ export class LogStore {
     );
     this.#segments = segments;
     this.#noted = durableEnd;
-    // The previous process may have created its newest segment and crashed before syncing the directory. Sync
-    // it now, or a power failure could lose that file after more entries are written to it.
+    // The previous process may have created a segment and crashed before syncing the directory. Sync the
+    // directory now, or a power failure could lose that segment with the entries that this process adds.
     this.#syncDirectory();
     if (segments.length === 0) this.#beginSegment(nextNumber, 0);
     try {
@@ -189,9 +189,9 @@ export class LogStore {
   }
 
   /**
-   * Appends entries and a hard state to a group's log. The entries replace any old entries from their first
-   * index on. They can be read back at once, and are durable after the next flush. Their data must never
-   * change.
+   * Appends entries and a hard state (term, vote and commit index) to a group's log. Old entries at or after
+   * the first new index are discarded. The new entries are readable at once, and durable after the next
+   * flush. The caller must never modify their data.
    */
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[]): void {
     const log = this.group(group);
@@ -338,8 +338,8 @@ export class LogStore {
     try {
       this.#noted.noteNow(this.#durableEnd);
     } catch {
-      // Ignore the failure. It only leaves an older durable position on record, and the log is durable up to
-      // that position too.
+      // Ignoring the failure is safe: the file keeps an older position, and the log is durable up to there
+      // too.
     }
     this.#noted.close();
     for (const segment of this.#segments) segment.file.close();
@@ -362,14 +362,15 @@ export class LogStore {
     this.#gatheredLocations = spareLocations;
     beginRecord(this.#gathering);
     this.#unwritten = true;
-    // Decide now which segments to delete after this flush. A `compact` call during the flush is only stored
-    // by the next flush, so it must not free a segment yet.
+    // Decide now, not when the flush ends, which segments to delete after it. A `compact` call during the
+    // flush is not durable until the next flush, so a restart could still need the entries that it drops.
     this.#droppableBelow = this.#oldestNeeded();
   }
 
   /**
-   * Returns the segment for the next record. Begins a new segment if the newest one is full, or if the newest
-   * one is not preallocated and a preallocated file, which syncs faster, is ready.
+   * Returns the segment for the next record, and begins a new segment if the newest one is full. Preallocated
+   * files sync faster, so a segment that is not preallocated also ends as soon as a preallocated file is
+   * ready.
    */
   #segmentToWrite(): Segment {
     const last = this.#segments.at(-1)!;
@@ -403,9 +404,9 @@ export class LogStore {
     beginRecord(record);
     for (const [group, log] of this.#groups) {
       const { index, term } = log.compacted;
-      // `oldestSegment` is `undefined` if no file holds a current entry of the group. Older segments may
-      // still hold obsolete entries, for example from before a snapshot, so `writeRestarted` tells recovery
-      // to ignore them.
+      // If `oldestSegment` is `undefined`, the group has no current entry on disk. Old segments may still
+      // hold its obsolete entries, for example from before a snapshot. A restart mark makes recovery ignore
+      // those entries.
       if (log.oldestSegment === undefined) writeRestarted(record, group, index, term);
       else writeCompacted(record, group, index, term);
       writeHardState(record, group, log.hardState);

@@ -21,7 +21,10 @@ interface PendingSplit {
   readonly index: LogIndex;
   readonly term: Term;
   readonly at: ShardId;
-  /** Whether this node may have applied the split before its last restart. */
+  /**
+   * Whether the split was found in the log at startup, already committed. The previous process may have
+   * applied it.
+   */
   readonly isReplayed: boolean;
   readonly messages: EarlyMessage[];
 }
@@ -56,9 +59,9 @@ export class PendingSplits {
   }
 
   /**
-   * Whether the log has a split from before this node's restart that is not applied again yet. Meanwhile, the
-   * replica must not install a snapshot or be removed. Both would drop its log entries, and only replaying
-   * them can rebuild the data of the child group.
+   * Whether the log has a split that was committed before this node's restart, and has not been applied
+   * since. While this is true, the replica must not install a snapshot or be removed. Either would drop the
+   * log entries from which the child group's data must be rebuilt.
    */
   get isReplaying(): boolean {
     return this.#splits.some(({ isReplayed }) => isReplayed);
@@ -70,10 +73,12 @@ export class PendingSplits {
   }
 
   /**
-   * Whether an unapplied split moves `shard` to a child group whose members may differ from this group's.
-   * They differ if this group has changed its members after the split.
+   * Whether an unapplied split moves `shard` to a child group that may have other members than this group.
+   * That happens if a membership change follows the split in the log, because the child keeps the old
+   * members.
    *
-   * If the result is `true`, this group's members must not be used for the shard's leaderless keyspaces.
+   * Leaderless keyspaces find their replicas through a group's members, so this group must then stop serving
+   * `shard`.
    */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {

@@ -68,9 +68,8 @@ export class KeyValueMachine implements StateMachine {
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
   /**
-   * Whether the group has taken part in a transaction across groups of a kind that version 0.3.0 does not
-   * support. If so, the group refuses the backup program of 0.3.0, which might save only a part of that
-   * transaction.
+   * Whether the group has applied a coordinator's batch in which one atomic step wrote to several shards. The
+   * backup program of version 0.3.0 could save only half of such a step, so the group refuses that program.
    */
   hadStrictBatch = false;
   /**
@@ -156,8 +155,8 @@ export class KeyValueMachine implements StateMachine {
           broken(
             `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
           );
-        // Discard the counts of keys, because they would become wrong: a key that a legacy command writes can
-        // expire without a mutation that decrements the count.
+        // Discard the key counts, because they cannot be kept correct: a key written by a legacy command can
+        // expire without a mutation, so nothing would decrement the count.
         data.counters.restore();
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
@@ -225,8 +224,8 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Loads the state that `dump` has saved. The dump may have fewer shards than this replica, if the group has
-   * split meanwhile. The replica then deletes the shards that it does not keep.
+   * Loads the state that `dump` has saved. A leader's snapshot from after a split has fewer shards than a
+   * replica that has not applied the split. The replica then deletes its extra shards.
    */
   restore(dump: unknown): void {
     const {

@@ -9,11 +9,11 @@ const DROPPED = errorResponse("NO_KEYSPACE", "the keyspace was dropped");
 type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId[]];
 
 /**
- * Refuses writes to dropped keyspaces. Another node may forward a write before it has heard of the drop, and
- * the data of that write would never be deleted.
+ * Refuses writes to dropped keyspaces. A node that has not heard of a drop yet may still forward such a
+ * write. If the group accepted the write, nothing would ever delete its data.
  *
- * `#live` holds the existing keyspaces with ids below `#next`. A higher id belongs to a keyspace that was
- * created after the gate's last update, so its writes are accepted.
+ * `#live` holds the existing keyspaces with ids below `#next`. An id from `#next` on belongs to a keyspace
+ * that was created after the gate's last update, so its writes are accepted.
  */
 export class KeyspaceGate {
   #drops = 0;
@@ -30,7 +30,9 @@ export class KeyspaceGate {
     return id === undefined || id >= this.#next || this.#live.has(id) ? undefined : DROPPED;
   }
 
-  /** Adopts a newer list of existing keyspaces. Returns the id ranges of dropped ones, ends included. */
+  /**
+   * Adopts a newer list of existing keyspaces. Returns the ids of all dropped keyspaces, as inclusive ranges.
+   */
   keep({ drops, next, live }: KeepKeyspaces): (readonly [first: KeyspaceId, last: KeyspaceId])[] {
     if (drops <= this.#drops) return [];
     this.#drops = drops;

@@ -13,7 +13,7 @@ export interface SortedRunOptions {
    * even beyond `tableBytes`.
    */
   readonly numbers: readonly number[];
-  /** The target size of a table. The writer starts a new table after the key that reaches this size. */
+  /** The target size of a table. A table ends after the key with which it reaches this size. */
   readonly tableBytes: number;
   readonly table: TableOptions;
   /** Decides where a table ends before it reaches `tableBytes`. */
@@ -32,7 +32,7 @@ export class SortedRunWriter {
   readonly #written: WrittenTable[] = [];
   #writer: TableWriter | undefined;
   #nextRange = 0;
-  /** The key range of the current range tombstone that has not been written yet. */
+  /** The part of the current range tombstone that has not been written yet: [`#openStart`, `#openEnd`). */
   #openStart: Uint8Array | undefined;
   #openEnd: Uint8Array | undefined;
 

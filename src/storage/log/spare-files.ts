@@ -1,10 +1,10 @@
 /**
- * Spare files: log files that are allocated ahead, or reused. Syncing an overwritten file takes about two
- * thirds as long as syncing a growing one, because the file system has no metadata to write. A spare is
- * either an old log file, or a new file that is filled with zeros in the background.
+ * Spare files: files that already have their size, kept ready to become the next log file. Overwriting a file
+ * changes no metadata, so a sync takes only about two thirds as long as for a growing file. A spare is either
+ * an old log file, or a new file that is filled with zeros in the background.
  *
- * All spares are removed at startup. If a crash interrupts the renaming of a spare, the file may keep both
- * names, and reusing that spare would overwrite the log.
+ * All spares are removed at startup. A crash during the rename of a spare can leave one file with two names,
+ * as a spare and as a log file. Reusing that spare would overwrite the log.
  */
 import type { Env, FileSystem } from "../../env/env.ts";
 import { TEMPORARY_SUFFIX } from "../files/file-names.ts";
@@ -54,8 +54,8 @@ export interface SpareOptions {
 const NAME = new RegExp(`^spare-\\d+\\${TEMPORARY_SUFFIX}$`);
 
 /**
- * Returns a temporary path for a file that will replace another one. If the process ends before the file is
- * renamed, `removeSpares` removes it at the next startup.
+ * Returns a temporary path at which to write the replacement of a log file. The path is named like a spare,
+ * so that the next startup removes the file if a crash leaves it behind.
  */
 export function unfinishedPath(directory: string): string {
   return `${directory}/spare-0${TEMPORARY_SUFFIX}`;
@@ -93,7 +93,8 @@ export class SpareFiles {
 
   /**
    * Creates a spare in the background, if there is none. A failure is ignored, because spares are optional.
-   * `part` is the number of the current log file: after a failure, the next attempt waits for the next file.
+   *
+   * `part` is the number of the current log file. After a failure, calls with the same `part` do nothing.
    */
   want(part: number): void {
     const { fileBytes: bytes, max } = this.#options;

@@ -22,8 +22,9 @@ import { READ_BUFFER_BYTES } from "./read-buffer.ts";
 export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
 
 /**
- * Limits on the fetches in flight, because starting a fetch blocks when the device's queue is full. The lower
- * limit applies to a request that already has a fetch in flight, so that a large MGET leaves room for others.
+ * Limits on the fetches in flight, because starting a fetch blocks when the device's queue is full. A request
+ * may start its first fetch while fewer than 128 are in flight, but further ones only below 64. So a large
+ * MGET leaves room for other requests.
  */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
@@ -50,7 +51,10 @@ interface Fetch extends FileRange {
 export class DiskReads {
   /** Whether a read may block the event loop. `Engine.getEntryAtOnce` clears it during its lookup. */
   mayWait = true;
-  /** Called after each read that has blocked the event loop. The callback must not read from an engine. */
+  /**
+   * Called after each read that has blocked the event loop. The callback runs in the middle of a lookup, so
+   * it must not read from an engine.
+   */
   onBlocked: () => void = () => {};
   /** How long fetches took, from their start until this class noticed the bytes in the page cache. */
   readonly fetches = new DurationHistogram();
@@ -112,7 +116,7 @@ export class DiskReads {
     const { cached } = handle;
     const mayStart = this.mayWait || this.#mayStart(this.#wait);
     if (mayStart && cached?.read(target, length, position)) return length;
-    // Use `handle.cached`, not `cached`: the read above clears it if the file turns out not to support
+    // Check `handle.cached` again: the read above sets it to `undefined` if the file turns out not to support
     // non-blocking reads.
     if (this.mayWait || handle.cached === undefined) return this.#block(handle, target, length, position);
     this.#wait ??= new DiskWait();
@@ -132,8 +136,8 @@ export class DiskReads {
   }
 
   /**
-   * Returns a `DiskWait` that ends when the data of the reads that have missed the page cache has arrived. It
-   * covers the reads since the previous call. Returns `undefined` if none of them missed.
+   * Returns a `DiskWait` for the reads that have missed the page cache since the previous call, or
+   * `undefined` if there were none. The wait ends when the data of all those reads has arrived.
    */
   takeWait(): DiskWait | undefined {
     const wait = this.#wait;
@@ -201,7 +205,7 @@ export class DiskReads {
     if (oldest === undefined || this.#isAwaiting) return;
     const [name, fetch] = oldest;
     this.#isAwaiting = true;
-    // A file that was closed meanwhile needs no fetch.
+    // `cached` is `undefined` if the file has been closed. The fetch then counts as complete.
     const fetched = fetch.handle.cached?.fetch(fetch.length, fetch.position) ?? Promise.resolve(true);
     void fetched.then((isComplete) => {
       this.#isAwaiting = false;
@@ -234,8 +238,8 @@ export class DiskReads {
   }
 
   /**
-   * Whether the range is in the page cache. If it is not, this check makes the kernel start to fetch it. A
-   * range that does not fit in `#scratch` is always reported as missing.
+   * Whether the range is in the page cache. As a side effect, the kernel starts to fetch a missing range. The
+   * check reads into `#scratch`, so a range longer than that buffer always counts as missing.
    */
   #isInMemory({ handle, position, length }: FileRange): boolean {
     const { cached } = handle;

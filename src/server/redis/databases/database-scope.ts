@@ -10,9 +10,11 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * Returns an error if the keys of an atomic step must be in one shard, but are not. They must be if the
- * client is a Redis Cluster client, or if the database has several groups and the cluster has no coordinator
- * yet (below feature level 4). The leader checks again, because this node may not know of a split yet.
+ * Returns an error if the keys of an atomic step span several shards and that is not allowed. It is not
+ * allowed for a Redis Cluster client, nor in a database with several groups below feature level 4, which has
+ * no coordinator.
+ *
+ * The leader checks again, because this node may not know of a split yet.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
