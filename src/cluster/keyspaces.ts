@@ -38,8 +38,8 @@ const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
   /**
-   * Called when the list of keyspaces changes, if the old or the new list has a leaderless keyspace. `next`
-   * is the lowest id that is not assigned yet.
+   * Called when the list of keyspaces changes, if the cluster has or just had a leaderless keyspace. `live`
+   * has the ids of the leaderless keyspaces, and `next` is the lowest id that is not assigned yet.
    */
   readonly onLeaderlessChange: (live: ReadonlySet<KeyspaceId>, next: KeyspaceId) => void;
 }

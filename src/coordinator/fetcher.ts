@@ -93,15 +93,15 @@ export class Fetcher {
     const body = { shard: sent[0]!.shard, needs: sent };
     const request: ParticipantRequest =
       id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
-    // Give each attempt the full timeout, not what remains since `progressMs`. The coordinator itself may
-    // have been busy for that time, which must not make the group look unavailable.
+    // Give each attempt the full timeout. If the time since `progressMs` were deducted, a busy coordinator
+    // could use up the timeout itself, and mistake a healthy group for an unavailable one.
     const response = await exchange(this.#deps, request, this.#silentMs);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
     if (clock.nowMs() - progressMs >= this.#silentMs) return this.#giveUp(rest);
-    // A group refuses locks while the previous batch still holds its own. Those are usually released by the
-    // time the refusal arrives, so the first retry is immediate.
+    // A group refuses to lock keys while the previous batch still holds locks there. The old locks are
+    // usually gone by the time the refusal arrives, so the first retry is immediate.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
   }
@@ -153,8 +153,7 @@ function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
   const keys = new KeyMap<KeyNeed>();
   const others = new Map<string, Need>();
   /**
-   * The arrays of WATCH tokens that this function has created. It may append to them, but not to the
-   * caller's.
+   * The arrays of WATCH tokens that were created here, and so may be modified. The caller's arrays may not.
    */
   const copies = new Set<readonly string[]>();
   for (const need of needs) {

@@ -40,8 +40,8 @@ export interface Run {
    * The index in `Runs.list` of the first run to repeat if this run is discarded. Normally it is this run's
    * own index.
    *
-   * The exception is an earlier run that called a Lua function while some of its keys were not fetched. Lua
-   * variables can be restored only to their state before that call, so the repetition starts at that run.
+   * It is lower if an earlier run called a Lua function on incomplete data. The function's variables can be
+   * reset only to their values before that call, so all runs since the call must be repeated.
    */
   readonly repeatsFrom: number;
   /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
@@ -57,9 +57,10 @@ export interface Run {
 interface Steps {
   count: number;
   /**
-   * Whether a step that must be atomic has written to several shards. MSET does not count, because version
-   * 0.3.0 split it by shard. A backup by that version could save half of an atomic step, so a group that has
-   * applied one refuses such backups.
+   * Whether an atomic step has written to several shards. The backup program of version 0.3.0 could save half
+   * of such a step, so the groups involved refuse that program from then on.
+   *
+   * Commands such as MSET do not set the flag, because 0.3.0 never made them atomic across shards.
    */
   isStrict: boolean;
   /** The index in `Runs.mutations` at which the next step's mutations will begin. */
@@ -72,8 +73,8 @@ const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /** An upper bound on the bytes that encoding adds to a mutation's key and value. */
 const MUTATION_BYTES = 80;
 /**
- * For estimating the bytes that a client blocked in a command such as BLPOP adds to the commit: a fixed part,
- * plus up to 3 bytes for each character of the user's and the node's name.
+ * A client that blocks, as in BLPOP, adds to the size of the commit. The estimate is `WAIT_BYTES`, plus its
+ * key, plus `CHARACTER_BYTES` per character of the user name and the node name.
  */
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;
@@ -87,11 +88,11 @@ const scratch = new ByteWriter();
 
 /**
  * Executes the requests of a batch, in order, on the keys fetched so far. If a request needs a key that is
- * not fetched yet, `batch.ts` discards its run, fetches the key, and runs it again.
+ * not fetched yet, `batch.ts` discards the run, fetches the key, and runs the request again.
  *
- * A write gets its real revision only later, from the group that stores the key. Until then, it has a
- * temporary revision above `BATCH_REVISIONS`, higher than any real one. So a later "write if the revision is
- * still 7" in the same batch fails, as it should, because the key has changed.
+ * A write gets its real revision only later, from the group that stores the key. Until then, the key has a
+ * temporary revision above `BATCH_REVISIONS`, which differs from every real one. So a later "write if the
+ * revision is still 7" in the same batch correctly sees that the key has changed.
  */
 export class Runs {
   readonly list: Run[] = [];
@@ -104,8 +105,8 @@ export class Runs {
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
   /**
-   * The first run that called a Lua function before all its keys were locked and fetched. The function may
-   * have stored wrong data in the variables of its library; `undo` restores those variables.
+   * The first run that called a Lua function before all keys of the run were locked and fetched. The function
+   * may have stored wrong data in its library's variables. `undo` restores the variables.
    */
   #firstInDoubt:
     | { readonly undo: () => boolean; readonly index: number; readonly misses: Misses }
@@ -141,9 +142,8 @@ export class Runs {
   }
 
   /**
-   * The revision to which the commit must raise the coordinator's group. A new collection takes its id from
-   * the batch's revision counter, which starts at the group's revision. Without the raise, the next batch
-   * could assign the same id again.
+   * The revision that the coordinator's group must have after the commit. The ids of new collections are
+   * counted up from the group's revision, so the next batch would reuse ids if the revision stayed the same.
    */
   get revision(): number {
     return this.#revision - BATCH_REVISIONS;
@@ -161,8 +161,8 @@ export class Runs {
   }
 
   /**
-   * Discards the run at `index` and all later ones. If an earlier run called a Lua function while some of its
-   * keys were not fetched, discarding starts at that run instead.
+   * Discards the run at `index` and all later ones. Earlier runs go too if their changes to Lua variables may
+   * have to be undone.
    */
   truncate(index: number): void {
     const length = this.list[index]?.repeatsFrom;
@@ -173,11 +173,13 @@ export class Runs {
   }
 
   /**
-   * Executes a request after the earlier runs, and appends its run to `list`. The first `guessesMax` reads of
-   * keys that are not fetched yet find no key, so that the run goes on and reveals which other keys it needs.
+   * Executes a request after the earlier runs, and appends its run to `list`.
    *
-   * Returns `false` if the request must wait for a later batch. That happens if its keyspace must evict keys
-   * first, or if it reads the revision of a key that this batch has written, which is not assigned yet.
+   * A key that is not fetched yet reads as missing, up to `guessesMax` times. The run can thus continue and
+   * reveal which other keys it needs.
+   *
+   * Returns `false` if the request must wait for a later batch: either its keyspace must evict keys first, or
+   * the request needs the revision of a write in this batch. That revision is not assigned yet.
    */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, refusal, seed } = pending;
@@ -257,9 +259,9 @@ export class Runs {
   }
 
   /**
-   * Restores the variables of Lua libraries, if a function has changed them in a run whose keys were not all
-   * locked and fetched. That run must then be repeated. Call this before any request outside the batch can
-   * run, because that request would see the wrong variables.
+   * Undoes what a Lua function has stored in its library's variables during a run whose keys were not all
+   * locked and fetched. The run must then be repeated. Call this method before any request outside the batch
+   * can run and see the wrong values.
    */
   undoVariables(): void {
     if (this.#firstInDoubt?.undo()) {
@@ -270,9 +272,10 @@ export class Runs {
   }
 
   /**
-   * Returns the final run of a read whose keys were fetched without locks. If `undoVariables` has undone the
-   * read's changes to Lua variables, the read runs once more to redo them. Returns `undefined` if that second
-   * run needs keys that are not fetched.
+   * Returns the final run of a read whose keys were fetched without locks.
+   *
+   * If the read changed Lua variables and `undoVariables` has reverted them, the read runs again to redo the
+   * changes. Returns `undefined` if the second run needs keys that are not fetched.
    */
   confirm(): Run | undefined {
     const [provisional] = this.list;
@@ -336,9 +339,11 @@ function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): 
 }
 
 /**
- * Removes temporary revisions, which a client must not see, from the result of a `transaction` request. `own`
- * is the revision of the request's own writes, and becomes 0. Returns `undefined` if the request has read a
- * key that an earlier request of the batch wrote.
+ * Hides the batch's temporary revisions in the result of a `transaction` request, because a client must not
+ * see them. The revision of the request's own writes, `own`, is replaced with 0.
+ *
+ * Returns `undefined` if the result has another temporary revision, which comes from an earlier request of
+ * the batch. The request must then wait for a later batch.
  */
 function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
   const { succeeded, results: found } = decodeTransactionResult(encoded);

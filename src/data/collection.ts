@@ -123,8 +123,8 @@ export class Collection {
     const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
     if (!isNew) transaction.notify(this.#key, event);
-    // A collection that was stored before has already freed its pages when its items were removed. The last
-    // argument tells `delete` not to look for pages.
+    // Removing the items has already freed the collection's pages, so `delete` need not look for pages (the
+    // last argument). But a new collection may replace an old value, whose pages must still be freed.
     transaction.delete(this.#key, "del", !isNew);
   }
 
@@ -140,8 +140,8 @@ export class Collection {
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
     const before = fieldExpiryIn(decoded.header);
-    // The expiry index lists a hash under its earliest deadline. If the earliest deadline of a field has
-    // changed, write the key's whole value below, because a splice would not update that index.
+    // The expiry index lists a hash under its earliest deadline, and a splice does not update the index. So
+    // if the earliest deadline among the fields has changed, the key's whole value must be written.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
     if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);
@@ -154,8 +154,8 @@ export class Collection {
         length,
         value,
       }));
-      // Write the header if it has changed. If the root has no edits, write even an unchanged header, because
-      // every change must write the key to give it a new revision.
+      // Write the header if it has changed. Also write it if the root has no edits: the key gets a new
+      // revision only if some part of its value is written.
       if (edits.length === 0 || !isHeaderSame) {
         const value = encodeMetadata(header, NO_BYTES);
         splices.push({ offset: 0, length: headerBytes, value });

@@ -65,15 +65,14 @@ const ITEMS_SHARE_MAX = 2 / 3;
 export class CpuLimitExceeded extends TransactionAborted {
   constructor(subject: "command" | "script" | "transaction", limitMs: number) {
     super(
-      // The code matters: if a read of several keys, such as MGET, fails with TOO_LARGE, the client's node
-      // divides it into smaller reads.
+      // A command gets TOO_LARGE, because that code makes the client's node divide a read of several keys,
+      // such as MGET, into smaller reads.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
       `the ${subject} ran for more than ${limitMs} ms of CPU time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
     );
   }
 }
 
-/** The state of one call of `WorkMeter.measure`. */
 class Measurement {
   subject: "command" | "script" = "command";
   /** CPU time that does not count toward the limit. Each command of a MULTI block adds a little. */
@@ -158,8 +157,8 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * Raises the CPU limit of a MULTI block by `cpuMs`, for one of its commands. The next `check` takes back
-   * what was not used, so that many cheap commands cannot save up time for an expensive one.
+   * Gives a MULTI block `cpuMs` more CPU time for one of its commands. Unused time expires at the next
+   * `check`, so that many cheap commands cannot save up time for one expensive command.
    */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;

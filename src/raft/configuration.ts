@@ -81,9 +81,9 @@ export function nextConfiguration(now: Configuration, members: Members): Configu
  * Returns the next membership change that leads from `now` towards `desired`, or `undefined` if no change is
  * needed or possible now.
  *
- * New members first join as learners, and unwanted learners are removed. A later change promotes the learners
- * that have caught up (`mayVote`), and removes the unwanted voters. For each learner that cannot be promoted
- * yet, one unwanted voter stays, preferably one that is up, so that the group has enough voters.
+ * For example, replacing the voter A with B takes two changes. The first adds B as a learner. Once B has
+ * caught up (`mayVote`), the second promotes B and removes A. Until then A stays, so that the group has
+ * enough voters. If only some of the old voters must stay, those that are up are preferred.
  */
 export function stepTowards(
   now: Configuration,
@@ -133,10 +133,7 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
  */
 export class ConfigurationHistory {
   #memberships: Membership[];
-  /**
-   * The log index at which each member joined. It is stored here when the configuration that added the member
-   * is discarded from `#memberships`.
-   */
+  /** The log index at which each member joined, saved when old configurations leave `#memberships`. */
   readonly #joined = new Map<NodeId, LogIndex>();
 
   /**
@@ -158,8 +155,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Returns the log index at which `node`, a current member, last joined the group. If that was before this
-   * history begins, returns the index at which the history begins.
+   * Returns the log index at which `node`, a current member, last joined the group. If the join is older than
+   * this history, returns the index at which the history begins.
    */
   memberSince(node: NodeId): LogIndex {
     const absent = this.#memberships.findLastIndex(({ configuration }) => !isMember(configuration, node));

@@ -3,7 +3,7 @@
  * (`docs/internals/decisions/large-data.md`).
  *
  * Replicas bypass the engine's write-ahead log, and with it the engine's own throttle. So the node pauses
- * writes after each turn: the more it wrote and the further the engine is behind, the longer.
+ * writes after each turn. The pause grows with the bytes written and with the engine's backlog.
  */
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
@@ -53,9 +53,8 @@ export class WritePacer {
   }
 
   /**
-   * Whether a write that arrived at `startedMs` must wait. A write that has already waited through one pause
-   * ignores further pauses, because back-to-back pauses could otherwise delay it forever. While `mustStop`
-   * returns true, all writes wait.
+   * Whether a write that arrived at `startedMs` must wait. Each write waits for at most one pause, so that
+   * back-to-back pauses cannot delay it forever. While `mustStop` returns true, all writes wait.
    */
   holds(startedMs: number): boolean {
     return this.isHolding && (this.#isStopped || startedMs >= this.#releasedMs);

@@ -21,14 +21,17 @@ export class PendingRequest {
    */
   session = 0;
   sequence = 0;
-  /** For a leaderless write: the highest timestamp that a replica may give to its last attempt. */
+  /**
+   * For a forwarded leaderless write: the highest timestamp that the write may get. A replica rejects an
+   * attempt that arrives too late for this limit (TOO_LATE).
+   */
   limit: number | undefined = undefined;
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
   /**
-   * When the last attempt was sent. Set only for a step with so many arguments that executing it may cost the
-   * coordinator its leadership (`isLargeStep`).
+   * When the last attempt was sent. It is set only for a huge step, such as a very long MSET. Such a step can
+   * stall the coordinator until a new one is elected, so it is not retried after a long silence.
    */
   largeSinceMs: number | undefined = undefined;
   /**
@@ -59,8 +62,8 @@ export class PendingRequest {
   }
 
   /**
-   * Whether the request may be sent again after an attempt with an unknown outcome. A read may. A write needs
-   * a session, this node's or the client's, so that it takes effect only once.
+   * Whether the request may be sent again after an attempt with an unknown outcome. Reads are always safe to
+   * repeat. A write is safe only if it has a session, either this node's or the client's.
    */
   get isRepeatable(): boolean {
     return this.session !== 0 || !("stamp" in this.request) || this.request.stamp.session !== 0;
@@ -114,8 +117,8 @@ export class RequestsInFlight implements ReplySink {
   }
 
   /**
-   * Removes all requests and returns them in arrival order. Their responses may still arrive, and are
-   * ignored. Until then their ids are not reused, so that an old response cannot answer a new request.
+   * Removes all requests and returns them in arrival order. A late response to a removed request is ignored.
+   * The request's id stays reserved until that response arrives, so that it cannot answer a new request.
    */
   abandon(): PendingRequest[] {
     const abandoned = this.#byId.filter((pending) => pending !== undefined);

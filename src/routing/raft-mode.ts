@@ -24,7 +24,7 @@ export interface LeaderSource {
   leaderOf(shard: ShardId): NodeId | undefined;
   /** Records that `node` does not lead the shard's group. `leader` is the node that it named instead. */
   refused(shard: ShardId, node: NodeId, leader: NodeId | undefined): void;
-  /** A node that may reach the shard's leader, when this node knows no leader. */
+  /** Returns a replica that can be asked to relay a request, for use when this node knows no leader. */
   relayFor(shard: ShardId): NodeId | undefined;
   /** Whether this node is connected to a majority of the shard's voters. */
   reachesMajority(shard: ShardId): boolean;

@@ -117,8 +117,9 @@ const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientRespon
   );
 
 /**
- * Whether the request returns the key's old value and has a session, which would have to store that value for
- * retries. Replicas of earlier versions may be unable to store it.
+ * Whether the request makes a session store a key's old value. That happens if a write with a session returns
+ * the old value, because a retry must get the same response. Replicas of earlier versions may be unable to
+ * store such a response.
  */
 function remembersOldValue(request: ClientRequest): boolean {
   const { kind } = request;
@@ -131,8 +132,8 @@ export class Router implements RequestHandler {
   /** Limits the scans of all shards. */
   readonly #gathers: ScanLimiter;
   /**
-   * Limits the scans of one shard or group. They have their own limiter: a scan of all shards waits for such
-   * scans on other nodes, so with a shared limit, the nodes could wait for each other.
+   * Limits the scans that read a single shard or group. A scan of all shards sends such scans to other nodes
+   * and waits for them. If both kinds shared one limiter, two nodes could deadlock.
    */
   readonly #shardScans: ScanLimiter;
 
@@ -185,9 +186,11 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Executes a request that another node has forwarded. That node may learn of a new feature level or
-   * keyspace before this node does. So the feature level is not checked, and a request for an unknown
-   * keyspace waits: if it were refused and retried, later requests could overtake it.
+   * Executes a request that another node has forwarded. The sender may have newer cluster metadata than this
+   * node, so the feature level is not checked here.
+   *
+   * For the same reason, a request for an unknown keyspace waits until the keyspace is known. Refusing the
+   * request would let later requests overtake its retry.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
@@ -222,8 +225,9 @@ export class Router implements RequestHandler {
     const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // Permissions name keyspaces, so a request is also denied if this node cannot map its keyspace id to a
-      // name yet. In that case, reply with the error for the unknown keyspace, which the client retries.
+      // Permissions refer to keyspaces by name, so `authorize` also denies a request whose keyspace id this
+      // node does not know yet. Reply with the error for an unknown keyspace then, so that the client
+      // retries.
       const hasId =
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||
@@ -333,8 +337,9 @@ export class Router implements RequestHandler {
     const { keyspace, entries } = request;
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
-    // Leave it to the leader to check that all keys are in one group. The batch may be a retry of one that
-    // ran before a split separated its keys. It must then get its stored response, which only the leader has.
+    // Only the leader may reject a batch whose keys are in several groups. The batch could be a retry, and a
+    // split could have separated its keys since the first attempt. A retry must get the response that the
+    // leader has stored.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);

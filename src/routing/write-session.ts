@@ -22,8 +22,9 @@ export class WriteSession {
   }
 
   /**
-   * Returns the stamp to send with a write. A retry may belong to an earlier session, which has expired.
-   * `#acknowledgedBelow` describes only the current session, so that retry sends its own `sequence` instead.
+   * Returns the stamp to send with a write. The stamp also tells the leader which stored responses it can
+   * discard: those below `acknowledgedBelow`. That number is tracked only for the current session, so a retry
+   * from an expired session sends its own `sequence` in that field.
    */
   stamp(session: number, sequence: number): SessionStamp {
     return {

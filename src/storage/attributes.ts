@@ -52,7 +52,10 @@ export function isExpiring(kind: number): boolean {
   return (kind & KIND_MASK) === KIND_PUT_EXPIRING;
 }
 
-/** Whether the engine itself expires a value with this kind byte. It never expires one with a revision. */
+/**
+ * Whether the engine itself expires a value with this kind byte. If a value has a revision, the engine leaves
+ * the deletion to the writer.
+ */
 export function expiresByItself(kind: number): boolean {
   return (kind & ~COLLECTION_FLAG) === KIND_PUT_EXPIRING;
 }

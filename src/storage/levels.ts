@@ -62,8 +62,8 @@ export class Levels {
   }
 
   /**
-   * Calls `done` after `count` more searches in tables of level 0. The compactor uses this to merge level 0
-   * when reads visit it often. A second call replaces the first one's callback.
+   * Calls `done` after `count` more searches in tables of level 0, so that the compactor can merge level 0
+   * when reads visit it often. Only the latest `done` is kept.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;
@@ -99,8 +99,7 @@ export class Levels {
     for (const table of gone.values()) table!.drop();
     for (const { largestSequence } of added) {
       if (largestSequence <= this.#largestSequence) continue;
-      // The table has new writes, not just compacted ones. They may replace cached values, so clear the
-      // cache.
+      // The table has new writes, not just compacted ones. The new writes may make cached values stale.
       this.#largestSequence = largestSequence;
       this.#values.clear();
     }

@@ -121,7 +121,8 @@ export class WriteThrottle {
     const { strain, cause } = this.#strain();
     if (cause === undefined || this.#health.closing) {
       this.#owedMs = 0;
-      // Reset the time instead of updating it, so that unthrottled writes need not read the clock.
+      // The value 0 means that the last write was not throttled. Storing the real time would cost a clock
+      // reading for each write.
       this.#letThroughAt = 0;
       return undefined;
     }

@@ -105,8 +105,8 @@ export class Reconciler {
     this.#followed = membership.appliedMetadata;
     directory.update(membership);
     peers.membersChanged();
-    // Gossip also monitors removed nodes that still hold replicas, because their data can be copied elsewhere
-    // only while they are alive.
+    // The list includes removed nodes that still hold replicas. Their data can be copied elsewhere only while
+    // they are alive, so gossip must keep monitoring them.
     gossip.membersChanged(membership.connected.map(({ id }) => id));
     replicas.follow();
   }

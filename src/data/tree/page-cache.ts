@@ -15,7 +15,9 @@ export const CLEAN_PAGES_MAX = 1024;
  */
 export class PageCache {
   readonly usage: PageUsage;
-  /** A read-only command empties this cache when it holds this many pages. Writes ignore this limit. */
+  /**
+   * In a read-only command, the cache is emptied whenever it reaches this many pages. Writes have no limit.
+   */
   cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
   readonly #shard: ShardId;

@@ -42,7 +42,10 @@ export class Page {
   owner: PageOwner | undefined = undefined;
   isUsed = false;
   #bytes: Uint8Array;
-  /** The offset of each item, then the end of the last item. Any further elements are leftovers. */
+  /**
+   * Item i occupies the bytes from `#offsets[i]` up to `#offsets[i + 1]`. Elements after the index `#length`
+   * are unused.
+   */
   readonly #offsets: number[];
   #length = 0;
   #editedBytes = 0;
@@ -216,7 +219,7 @@ export class Page {
     this.#length = length;
   }
 
-  /** Inlined instead of calling `readUint`, because each search by index reads many of these numbers. */
+  /** A faster form of `readUint` for 6 bytes. Each search by index reads many of these numbers. */
   #readU48(at: number): number {
     const bytes = this.#bytes;
     const high = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;

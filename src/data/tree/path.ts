@@ -7,7 +7,7 @@ import type { PageCache } from "./page-cache.ts";
  * tree invalidates a path.
  */
 export class Path {
-  /** Both arrays are indexed by height: the page, and the index of the chosen item or child in that page. */
+  /** `pages[h]` is the page at height h, and `indexes[h]` is the chosen item or child in that page. */
   readonly pages: Page[];
   readonly indexes: number[];
   readonly #cache: PageCache;

@@ -24,8 +24,8 @@ export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, comma
     scope.confine(shard);
     for (const key of keys) scope.use(scope.shardOf(key));
   }
-  // Check the locks of all keys now. A long read may pause and continue on a snapshot, and cannot wait for a
-  // lock at that point.
+  // Check the locks of all keys in advance. A long read may pause and continue on a snapshot, and waiting for
+  // a lock is impossible after such a pause.
   if (scope.mayMeetObstacle) for (const key of keys) scope.expectUnlocked(scope.shardOf(key), key);
   return true;
 }

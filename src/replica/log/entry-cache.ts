@@ -9,7 +9,7 @@ const LOCATION_BYTES = 256;
  */
 export class EntryCache {
   readonly #bytesMax: number;
-  /** Locations with data in memory, oldest first. Those before `#head` are evicted. */
+  /** The entries whose data is in memory, oldest first. The elements before `#head` are already evicted. */
   #locations: EntryLocation[] = [];
   #head = 0;
   #bytes = 0;

@@ -46,9 +46,11 @@ export class ApplyBuffer {
   }
 
   /**
-   * The bytes that count toward the memtable's size although they are not in it yet. Otherwise endless edits
-   * of a few cached pages would never fill the memtable, and the Raft log, which is compacted only after a
-   * memtable is flushed, would grow without bound.
+   * Extra bytes to add to the memtable's size when deciding whether it is full. They stand for edits that are
+   * only in cached pages.
+   *
+   * The Raft log is compacted only after a memtable fills up and is flushed. Without these bytes, endless
+   * edits of a few cached pages would never fill the memtable, and the log would grow without bound.
    */
   get heldBytes(): number {
     return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
@@ -64,9 +66,9 @@ export class ApplyBuffer {
   }
 
   /**
-   * Deletes the keys in [gte, lt). To avoid a needless tombstone, it first looks for a key in the range,
-   * which requires sorting the memtable. Pass `isOccupied` to skip that search if the range is known to have
-   * keys.
+   * Deletes the keys in [gte, lt). An empty range needs no tombstone, so the method first searches for a key
+   * in the range. The search has to sort the memtable; pass `isOccupied` to skip it if the range is known to
+   * have keys.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {
@@ -94,8 +96,9 @@ export class ApplyBuffer {
   }
 
   /**
-   * Call this before the memtable is sealed. A restart does not replay the entries that a flushed memtable
-   * covers, so pages that those entries edited in memory must go into that memtable too.
+   * Writes the edited pages from the cache into the memtable. Call it before the memtable is sealed. Once the
+   * memtable is flushed, a restart skips the log entries applied so far, and edits that were only in the
+   * cache would be lost.
    */
   beforeSeal(): void {
     this.writeBack();

@@ -119,10 +119,9 @@ export class ProposalQueue {
    * Removes and returns the proposal of the entry that is being applied. Returns `undefined` if this node did
    * not propose the entry.
    *
-   * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of
-   * earlier terms were overwritten and will never be applied. They fail here. The queue may also hold newer
-   * proposals with the same indexes, if this node has become the leader again, so an index alone does not
-   * identify a proposal.
+   * Also fails all proposals from terms before `entryTerm`. Terms never decrease along a log, so their
+   * entries must have been overwritten. A proposal must match in both term and index, because this node may
+   * have proposed the same index in two terms.
    */
   applied(index: LogIndex, entryTerm: Term): Proposal | undefined {
     for (;;) {

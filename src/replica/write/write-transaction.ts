@@ -73,8 +73,8 @@ export class WriteTransaction implements Transaction {
   nowMs = 0;
   wallMs = 0;
   /**
-   * Set after `begin`, but only if the keyspace has reached its size limit. While it is set, commands that
-   * may add data are refused, and each refusal calls it.
+   * The caller sets this callback after `begin` if the keyspace has reached its size limit. The transaction
+   * then refuses commands that may add data, and reports each refusal through the callback.
    */
   onRefusal: (() => void) | undefined;
   /** Set after `begin` if the keyspace has a size limit: the bytes that are left below the limit. */
@@ -98,8 +98,8 @@ export class WriteTransaction implements Transaction {
   #start = 0;
   #savepoint = 0;
   /**
-   * The two `#saved` fields count the bytes written before the savepoint. The four fields below them count
-   * the bytes written since.
+   * Byte counts for the size limits. The `#saved` fields cover the writes before the savepoint, and the
+   * others cover the writes after it.
    */
   #savedLoggedBytes = 0;
   #savedEditedBytes = 0;
@@ -135,8 +135,8 @@ export class WriteTransaction implements Transaction {
     revision: number,
     layout: KeyLayout,
   ): void {
-    // Only the kinds `call` and `transaction` need a size limit. Any other write is already bounded by the
-    // maximum size of its request.
+    // A `call` (Redis commands) or a `transaction` can write far more than it sends, so it needs a size
+    // limit. Any other write is already bounded by the maximum size of a request.
     const isLimited = kind === "call" || kind === "transaction";
     const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
     this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
@@ -187,8 +187,9 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * The group's revision after this transaction. It normally equals `revision`. But each new collection uses
-   * up one revision as its id, so creating three collections gives `revision + 2`.
+   * The group's revision after this transaction. It equals `revision` unless the transaction creates several
+   * collections. Each needs a revision number as its id: three collections take `revision`, `revision + 1`
+   * and `revision + 2`.
    */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);
@@ -305,11 +306,11 @@ export class WriteTransaction implements Transaction {
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
     this.#countEdit(entry, after);
-    // If the key is missing, write an empty value first. The key may only have expired, with its old value
-    // still stored, and replicas would then apply the splice to that old value.
+    // Write an empty value first if the key is missing. An expired key counts as missing but may still be
+    // stored, and replicas would otherwise apply the splice to the expired value.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value from before feature level 3 is not in the expiry index. After the splice it looks like a new
-    // value, which is assumed to be in the index. So add it to the index now.
+    // A value written before feature level 3 is missing from the expiry index. After the splice, the value
+    // counts as newly written, and so as indexed. Add it to the index first.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -378,8 +379,8 @@ export class WriteTransaction implements Transaction {
 
   clear(shard: ShardId): void {
     this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
-    // Emptying a shard also ends any import into it. In a transaction across groups, each participant calls
-    // `endImport` itself when it logs its writes.
+    // Emptying a shard also ends any import into the shard. On the coordinator, skip this: each participant
+    // calls `endImport` when it logs its part of the writes.
     if (this.keyspace === undefined && this.scope.isOneGroup) this.endImport(shard);
   }
 
@@ -478,16 +479,17 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Cleans up after a key's old value, before the key is overwritten or deleted. Deletes the old value's
-   * pages, unless its collection id is `keptId`. If the old value has expired, adds the event that reports
-   * the expiry.
+   * Cleans up after a key's old value, before the key is overwritten or deleted. If the old value is a
+   * collection with an id other than `keptId`, its pages are deleted. If the old value has expired, a
+   * keyspace notification reports the expiry.
    *
    * Returns the key's deadline in the expiry index, or 0 if the key is not in the index.
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
     const { keyspace } = this;
-    // If the keys of this shard are counted, applying the write will read the old value. A disk read at that
-    // point would delay the whole group, so load the value now, when only this write has to wait.
+    // If the shard keeps a count of its keys, applying this write will read the old value to update the
+    // count. A disk read during apply would delay the whole group. So load the value now, when only this
+    // write waits.
     const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
     if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
@@ -522,17 +524,18 @@ export class WriteTransaction implements Transaction {
   }
 
   /**
-   * Like `add`, but leaves the cache of decoded collections valid. A collection uses this for its own edits,
-   * which it has already made to its cached form.
+   * Adds a mutation without invalidating the cached, decoded collection of its key, as `add` would. Use it
+   * for a collection's own edits, which the cached form already contains.
    */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
-    // Throw only after adding the mutation. The caller may have edited a cached collection, and `rollBack`
-    // clears that cache only if it finds a mutation to undo.
+    // This check must come after `add`. The caller may already have edited a cached collection, and
+    // `rollBack` discards cached collections only if there is a mutation to undo.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();
     this.#loggedBytes += loggedBytesOf(mutation);
-    // Remove overwritten mutations, but only at twice the size limit. Doing so at the limit itself could
-    // repeat the work after every write. `reserve` enforces the exact limit after the command.
+    // Overwritten mutations do not count toward the size limit, so `#compact` removes them. Wait until twice
+    // the limit, or a transaction near the limit would compact after every write. `reserve` enforces the
+    // exact limit after the command.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
 

@@ -1,10 +1,10 @@
 /**
  * Remembers where scans have found nothing but deleted and expired entries, so that the next scan skips them.
- * Without this, a reader that looks for the first key of a queue would step over everything that was ever
- * taken from it, until a compaction removes it.
+ * Otherwise, finding the first key of a queue would mean stepping over all keys that were deleted from the
+ * queue and are not compacted yet.
  *
  * A span says: a reader at `sequence` or later, and at the time `now` or later, finds no key in [start, end).
- * A put within the span cuts it. Spans are only in memory, and only the newest are kept.
+ * A put within a span splits the span. Spans are only in memory, and only the newest are kept.
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import { readU32 } from "../encoding.ts";
@@ -15,7 +15,10 @@ export interface EmptySpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
   readonly sequence: number;
-  /** The time in milliseconds from which the span is empty, or 0 if that does not depend on expiry. */
+  /**
+   * The span is empty only from this time on, in milliseconds, because keys in it had to expire first. The
+   * time is 0 if the span has only deleted keys.
+   */
   readonly now: number;
 }
 
@@ -38,8 +41,8 @@ export class EmptySpans {
   }
 
   /**
-   * Whether a scan that reads at `sequence` may `add` a span. After a newer write it may not, because that
-   * write could have put a key into the span.
+   * Whether a scan that reads at `sequence` may `add` a span. A write after `sequence` could have put a key
+   * into the span, so only a scan of the newest data may.
    */
   accepts(sequence: number): boolean {
     return sequence === this.#newest;

@@ -53,8 +53,8 @@ class NodeSort {
       }
       shared = this.#pack(from, end, shared);
       if (!this.#isAnyEnding) break;
-      // Keys that have nothing after the shared prefix are all the same key, which sorts first. Reverse their
-      // insertion order to put the newest version first.
+      // The nodes whose key is just the shared prefix are versions of one key, which sorts first. Move them
+      // to the front and reverse them, so that the newest version comes first.
       const longer = this.#endingFirst(from, end, shared);
       this.#list.subarray(from, longer).reverse();
       from = longer;
@@ -63,8 +63,8 @@ class NodeSort {
   }
 
   /**
-   * Packs the bytes that follow the keys' shared prefix into `#numbers`, and returns the prefix's length. It
-   * first tries the prefix of a sample of the keys, which is usually right and saves a pass over all keys.
+   * Returns the length of the prefix that all keys share, and packs each key's next bytes into `#numbers`. To
+   * save a pass over all keys, the prefix is first guessed from a sample.
    */
   #pack(start: number, end: number, known: number): number {
     const step = Math.max(1, Math.floor((end - start) / SAMPLES));
@@ -120,8 +120,8 @@ class NodeSort {
     const copy = this.#copy;
     for (let i = start; i < end; i++) copy[i] = list[i]!;
     for (let i = 0; i < count; i++) list[start + i] = copy[start + (halves[2 * i]! & mask)]!;
-    // Nodes with equal packed bytes are now adjacent. Sort each such run by the bytes that follow. The
-    // recursive call changes `#numbers` only within its run, so this loop can go on reading the rest.
+    // Nodes with equal packed bytes are now adjacent. Sort each run of them by the rest of their keys. The
+    // recursive call overwrites `#numbers` only within the run, so the numbers ahead stay valid.
     let group = 0;
     for (let i = 1; i <= count; i++) {
       if (
@@ -171,8 +171,8 @@ class NodeSort {
 }
 
 /**
- * Each number to be sorted has key bytes in its high bits, and its node's index among the `count` nodes in
- * its low bits. Returns the mask for those low bits.
+ * Returns a bit mask that is wide enough for any index below `count`. The sorted numbers hold a node's index
+ * in these low bits, and bytes of the node's key in the bits above.
  */
 function indexMask(count: number): number {
   return 2 ** Math.ceil(Math.log2(count)) - 1;

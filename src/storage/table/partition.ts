@@ -139,8 +139,8 @@ export function shortSeparator(last: Uint8Array, next: Uint8Array): Uint8Array |
   let at = 0;
   while (at < common && last[at] === next[at]) at++;
   if (at === common) return undefined;
-  // The separator will be `last` up to the byte `at`, with that byte incremented. If that would equal `next`,
-  // move on by one byte. For example, "abcd" and "b" give "ac" instead of "b".
+  // The separator is a prefix of `last` whose final byte, at index `at`, is incremented. It must be less than
+  // `next`, so take a longer prefix if the two would be equal: "abcd" and "b" give "ac", not "b".
   if (last[at]! + 1 === next[at]! && at + 1 === next.length) at++;
   while (at < last.length && last[at] === 0xff) at++;
   if (at + 1 >= last.length) return undefined;

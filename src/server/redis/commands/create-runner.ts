@@ -17,8 +17,8 @@ import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * A script's time limit is checked after a certain amount of work, which is counted in bytes. Commands such
- * as PUBSUB CHANNELS can be slow, so each counts as this many bytes, enough to trigger a check.
+ * The work, in bytes, that a script is charged for a command such as PUBSUB CHANNELS. These commands can be
+ * slow, so the charge is high enough to make the work meter check the script's time limit every time.
  */
 const ANSWER_BYTES = 256 * 1024;
 

@@ -13,13 +13,13 @@ export interface OrderedRead {
 }
 
 /**
- * A read that overtakes an earlier read is sent again. Each reply triggers at most this many repeats: if all
- * were sent at once, they could overtake each other again and again, which takes quadratic time.
+ * A read that overtakes an earlier read is sent again. Each reply triggers at most this many repeats. Repeats
+ * that were all sent at once could overtake each other again and again, which takes quadratic time.
  */
 const REPEATS_PER_REPLY = 2;
 /**
- * The connection takes no new commands while this many reads wait to be repeated. The limit is generous
- * because even a read whose response is dropped is useful: it loads its data from the disk for the repeat.
+ * The connection takes no new commands while this many reads wait to be repeated. The limit is high because a
+ * read's first attempt is not wasted: it loads the data from the disk, which makes the repeat fast.
  */
 const DROPPED_MAX = 256;
 
@@ -44,9 +44,10 @@ export class ReadOrder {
   }
 
   /**
-   * Inserts a read into its group's list, in the order of the client's commands. Appending it could deadlock:
-   * a read that was held in a queue would wait for the reads of later commands, while their replies wait for
-   * its reply.
+   * Inserts a read into its group's list, in the order of the client's commands.
+   *
+   * Appending could deadlock. Suppose that read A leaves a queue late, after the client's next read B was
+   * sent. If A were appended, A would wait for B. But replies are sent in order, so B also waits for A.
    */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
     let previous = this.#newest[group];
@@ -73,7 +74,10 @@ export class ReadOrder {
     return false;
   }
 
-  /** Removes a read whose command has replied, and repeats some of the dropped reads that follow it. */
+  /**
+   * Removes a read whose command has replied. Then resends up to `REPEATS_PER_REPLY` later reads whose
+   * responses came too early and were dropped.
+   */
   remove({ previous, next, group }: OrderedRead): void {
     if (next === undefined) this.#newest[group] = previous;
     else next.previous = previous;
