@@ -58,8 +58,8 @@ export const LEVELS = [
       /** A frame between leaderless replicas that exceeds the frame limit is sent in parts. */
       "replicaFrameParts",
       /**
-       * The leader executes every write and logs its effects. Keys have revisions, and sessions keep replies
-       * of any length.
+       * The leader executes every write and logs the resulting mutations and response. The same format also
+       * gives each key a revision, and lets sessions store responses of any length.
        */
       "effects",
       /** A Raft group may serve several shards, and may split. */
@@ -72,7 +72,7 @@ export const LEVELS = [
       "collections",
       /** Watchers and backups read changes from the logs of the groups. */
       "changeFeed",
-      /** The metadata has an epoch, and a backup can be restored into the cluster. */
+      /** A backup can be restored into the cluster. The metadata has an epoch, which each restore raises. */
       "restore",
       /** Online backups, and the time of the last one in the system group. */
       "backups",
@@ -83,8 +83,8 @@ export const LEVELS = [
     since: "0.4.0",
     features: [
       /**
-       * A leader limits the size of its response to a pipeline of reads. Older leaders do not, so below this
-       * level a node sends a single read in the older, non-pipeline encoding, which has a limit.
+       * A leader limits the size of its response to a pipeline of reads. Below this level, a node sends a
+       * lone read as a single-step request instead, because older leaders limit only the responses to those.
        */
       "boundedQueries",
       /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
@@ -112,8 +112,9 @@ export const LEVELS = [
       /** The coordinator locks a key without fetching its value. */
       "keyHeads",
       /**
-       * A step that is too large for the coordinator fails the request instead of getting a Redis error
-       * reply. The sender can then retry the step in the step's own group, which has higher limits.
+       * If a step is too large for the coordinator, the whole request fails with TOO_LARGE. A step of a
+       * single group can then be retried in that group, which has higher limits. Below this level, the client
+       * gets an error reply.
        */
       "stepRefusals",
       /**
@@ -125,11 +126,17 @@ export const LEVELS = [
       "keyCounters",
       /** A query can be marked as a repetition, so that statistics and MONITOR do not see it twice. */
       "repeatedQueries",
-      /** Keyspaces may have a size limit, and the state of a group holds their counters. */
+      /**
+       * A keyspace may have a size limit. Each group stores the counters that track the size of such a
+       * keyspace.
+       */
       "sizeLimits",
       /** Every node knows the commands and options that Redis 8.8 and Valkey 9.1 added. */
       "redis8",
-      /** A node may join in place of another one, and automatic splits can be turned off. */
+      /**
+       * Two unrelated features share this name: a node may join in place of another one (`--replaces`), and
+       * automatic splits can be turned off.
+       */
       "replacements",
       /** During an import, a group can refuse the writes of all clients except the importer. */
       "readOnlyImports",

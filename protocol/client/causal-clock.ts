@@ -16,14 +16,15 @@ export const MOMENTS_PER_MS = 2048;
 /**
  * How long a write may take to reach a replica.
  *
- * Keep it far below the clock skew that nodes tolerate (`AHEAD_MS_MAX`, 10 s). A client that gives up on a
- * write moves its logical clock up to this far ahead of real time, and the nodes adopt that clock value.
+ * A client that gives up on a write moves its logical clock up to this far ahead of real time, and the nodes
+ * adopt that clock value. So keep this value far below the clock skew that nodes tolerate (`AHEAD_MS_MAX`, 10
+ * s).
  */
 const ATTEMPT_MS = 1_000;
 /**
- * The minimum distance from the client's logical clock to a write's limit (its highest allowed timestamp). It
- * matters when that clock is ahead of real time. Keep it small: a client that gives up on a write advances
- * its clock to the limit.
+ * A write's limit (its highest allowed timestamp) is at least this far ahead of the client's logical clock.
+ * That leaves room for a timestamp even if the logical clock is ahead of real time. Keep the value small,
+ * because a client that gives up on a write advances its clock to the limit.
  */
 const ATTEMPT_AHEAD_MS = 100;
 
@@ -62,7 +63,9 @@ export function limitOf(request: ClientRequest): number | undefined {
   return (request as Clocked).limit;
 }
 
-/** Sets the highest timestamp that the write may get. It is sent only if `setClock` is also called. */
+/**
+ * Sets the highest timestamp that the write may get. This limit is sent only if `setClock` is also called.
+ */
 export function setLimit(request: ClientRequest, limit: number): void {
   (request as Clocked).limit = limit;
 }

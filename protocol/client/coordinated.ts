@@ -1,7 +1,9 @@
 /**
  * A request whose keys may belong to several groups goes to the coordinator, which is the leader of shard 0.
- * The request's stamp belongs to a session of shard 0. On the wire, the request's type and body are wrapped
- * in a frame of the type `COORDINATED`, which versions without a coordinator refuse.
+ * Shard 0 therefore also holds the session that deduplicates the request's retries.
+ *
+ * On the wire, the request is wrapped in a frame of the type `COORDINATED`. Versions without a coordinator
+ * refuse that frame type.
  */
 import { type ShardId, shardId } from "../ids.ts";
 import type { Batch, Call, Query } from "./data-messages.ts";

@@ -112,7 +112,9 @@ export function encodeReplicaFrame(writer: ByteWriter, body: Uint8Array): void {
   endFrame(writer, mark);
 }
 
-/** Throws `ProtocolError` (BAD_REQUEST). */
+/**
+ * Decodes reports of the members of Raft groups. Throws `ProtocolError` (BAD_REQUEST) if they are malformed.
+ */
 export function decodeReports(frame: Frame): readonly ConfigurationReport[] {
   return reportsSchema(decodeObject(frame.body), "reports");
 }
@@ -154,8 +156,8 @@ export function endBundle(writer: ByteWriter, mark: number): void {
 }
 
 /**
- * Adds a message to the bundle. The indexes of its entries must follow `prevIndex` without a gap. `takesAges`
- * says whether the receiver's version understands the field `ageMs`.
+ * Adds a Raft message to the bundle. In an append, the entries must have consecutive indexes from `prevIndex
+ * + 1`. `takesAges` says whether the receiver's version understands the field `ageMs`.
  */
 export function appendMessage(
   writer: ByteWriter,

@@ -27,8 +27,8 @@ export class LeaderHints {
   /** The number of wrong guesses of each shard's leader. It selects the next voter to try. */
   readonly #misses = new Map<ShardId, number>();
   /**
-   * For each shard, a node that gossip names as leader, but that has refused a request because it does not
-   * lead. Gossip that names this node again is ignored, unless it has a later term.
+   * For each shard, a leader hint from gossip that has proved wrong: the named node answered that it does not
+   * lead. Gossip must name that node with a later term before this node believes it again.
    */
   readonly #wrong = new Map<ShardId, Hint>();
 

@@ -34,7 +34,7 @@ export class BufferPool implements BufferSource {
     this.#used = 0;
   }
 
-  /** Lets the users keep the buffers that they have taken: the pool never reuses them, even after `reset`. */
+  /** Gives up the buffers that have been taken so far, so that they stay valid even after `reset`. */
   release(): void {
     this.#buffers = this.#buffers.slice(this.#used);
     this.#used = BUFFERS_MAX;

@@ -61,7 +61,9 @@ export function mayExpireBetween(fields: FieldExpiry | undefined, fromMs: number
   return fields !== undefined && fromMs < toMs && fields.first <= toMs && fields.last > fromMs;
 }
 
-/** Returns `undefined` unless the value is a hash in which a field has a deadline. */
+/**
+ * Returns the summary of a hash's field deadlines, or `undefined` if the value has no field with a deadline.
+ */
 export function fieldExpiryOf(stored: Stored): FieldExpiry | undefined {
   if (!stored.isCollection) return undefined;
   const { value } = stored;

@@ -107,7 +107,10 @@ export class FieldMap {
     return this.collection.tree.keyAt(rank, this.isCompact ? 0 : HASH_BYTES);
   }
 
-  /** Selects the fields for one HSCAN or SSCAN. A small map of short strings is returned whole. */
+  /**
+   * Selects the fields for one HSCAN or SSCAN. A compact map whose fields and values are all short is
+   * returned in one call, regardless of `count`.
+   */
   scan(cursor: number, count: number): ScanRange {
     const { size } = this;
     if (!this.isCompact) return scanHashed(this.collection.tree, size, cursor, count);

@@ -16,7 +16,10 @@ const PLAIN_PUT: PutOptions = { expiry: "clear", expiryMs: 0, answersOld: false 
 const NOT_AN_INTEGER = errorResponse("NOT_AN_INTEGER", "value is not an integer or out of range");
 const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits");
 
-/** Like `Transaction.get`. Throws `DataError` (WRONG_TYPE) if the key holds a collection. */
+/**
+ * Returns the entry of a string key, or `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if
+ * the key holds a collection.
+ */
 export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEntry | undefined {
   const entry = transaction.get(key);
   if (entry?.isCollection) throw wrongType();
@@ -24,7 +27,7 @@ export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEn
   return entry;
 }
 
-/** Sets a key, and reads it first only if an option needs that. A deadline in the past deletes the key. */
+/** Sets a key. A deadline in the past deletes the key instead. */
 export function put(transaction: Transaction, request: Put | PutWith): WriteResponse {
   const { key, value, condition } = request;
   const { expiry, expiryMs, answersOld } = request.kind === "put" ? PLAIN_PUT : request;

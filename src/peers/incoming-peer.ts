@@ -37,18 +37,19 @@ export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
   heard(node: NodeId): void;
   /**
-   * Returns a lower bound, on this node's clock, for the time at which `node` sent a frame. The frame's
-   * `header` tells which of this node's frames the sender had already received.
+   * Returns the earliest time, on this node's clock, at which `node` can have sent the frame with `header`.
    */
   dateOf(node: NodeId, header: number): number;
   left(incoming: IncomingPeer, node: NodeId): void;
 }
 
 /**
- * A connection that another node opened. It brings Raft messages and forwarded requests; the replies go back
- * over it. Reading never pauses, because a heartbeat must not wait behind a slow scan. Instead, requests
- * beyond `peerForwardsMax` are answered with OVERLOADED, and reads of long values wait for room in the output
- * (`ForwardedReads`).
+ * A connection that another node opened. It brings Raft messages and forwarded requests, and carries the
+ * responses back.
+ *
+ * Reading never pauses, because a heartbeat must not wait behind a slow scan. Two other measures limit the
+ * load: requests beyond `peerForwardsMax` get OVERLOADED, and reads of long values wait for room in the
+ * output.
  */
 export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #connection: Connection;
@@ -64,11 +65,11 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #reader = new FrameReader(HELLO_BYTES_MAX);
   /** Reassembles the long frames that arrive in parts. */
   readonly #parts = new FrameReader(PEER_FRAME_BYTES_MAX);
-  /** The peer's handshake message, or `undefined` until this node has accepted it. */
+  /** The peer's handshake message. It is `undefined` until this node has accepted the peer. */
   #hello: PeerHello | undefined;
   /**
-   * The random challenge that was sent to the peer. Its next hello must answer it, to prove that it knows the
-   * cluster's secret.
+   * The random challenge that this node has sent. The peer must answer it in a second hello, to prove that it
+   * knows the cluster's secret.
    */
   #challenge: string | undefined;
   #isProven = false;
@@ -152,7 +153,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#leaveIfDone();
   }
 
-  /** Drops the message if the queue of the connection is too full for gossip. */
+  /** Sends a gossip message at once, or drops it if too many bytes are already queued on the connection. */
   gossip(message: GossipMessage): void {
     if (this.#closed || this.#connection.queuedBytes > this.#deps.limits.gossipQueuedBytesMax) return;
     this.#gossipWriter.reset();
@@ -268,9 +269,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   /**
-   * Authenticates the peer by the cluster's secret, which takes two hellos. For the first, this method sends
-   * a challenge and returns `true`, and the caller ignores that hello. For the second, it checks the peer's
-   * proof.
+   * Checks that the peer knows the cluster's secret, which takes two hellos:
+   *
+   * 1. For the first hello, sends a challenge and returns `true`. The caller must not admit the peer yet.
+   * 2. For the second hello, checks the peer's answer to the challenge and returns `false`.
    */
   #mustChallenge({ node, challenge, proof }: PeerHello): boolean {
     const { env, secrets, self } = this.#deps;

@@ -22,7 +22,8 @@ export class MessageDates {
   #number: number;
   #usedMs = Number.NEGATIVE_INFINITY;
   /**
-   * When each recent frame number was first sent. Both arrays are indexed by the number modulo `REMEMBERED`.
+   * Each recent frame number, and the time at which it was first sent. The index is the number modulo
+   * `REMEMBERED`.
    */
   readonly #numbers = new Uint16Array(REMEMBERED);
   readonly #timesMs = new Float64Array(REMEMBERED);

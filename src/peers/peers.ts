@@ -38,7 +38,9 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   isConnected(node: NodeId): boolean;
   /** The handshake message (hello) of `node`, or `undefined` if it is not connected. */
   helloOf(node: NodeId): PeerHello | undefined;
-  /** Whether `node` is connected, and has proven its identity by a certificate or the cluster's secret. */
+  /**
+   * Whether `node` is connected, and has proven its identity with a certificate or with the cluster's secret.
+   */
   isProven(node: NodeId): boolean;
   /** Raft messages that were dropped because a peer was not connected, or its queue was full. */
   readonly droppedMessages: number;

@@ -1,9 +1,10 @@
 /**
  * Computes how many replicas each node should hold. Ideally, a node's share is proportional to its weight.
- * But a replica set (the nodes of one group) contains a node only once, and spreading it over hosts and zones
- * has priority. For example, if one of three zones has a single node, that node is in every set of three. The
- * result is the most even distribution under these constraints. It is found by water-filling: hosts and zones
- * are nested vessels, each with a minimum and a maximum number of replicas.
+ * But the replicas of a group must be on different nodes, and are spread over hosts and zones first. For
+ * example, if one of three zones has a single node, that node holds a replica of every group of three.
+ *
+ * The algorithm is water-filling: zones, hosts and nodes are nested vessels, each with a minimum and a
+ * maximum number of replicas. The replicas are poured in so that the level is as even as those limits allow.
  */
 import type { Domain, FailureDomains } from "./failure-domains.ts";
 

@@ -73,8 +73,9 @@ import type {
  */
 const COMMITTED_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * The commit index is saved together with new entries, once it has advanced by this many. Raft does not
- * require that, but it lets a restarted node apply its log before it hears from a leader.
+ * When new entries are written, the commit index is saved too if it has advanced by at least this many
+ * entries. Raft does not require saving it, but a restarted node can then apply its log before it hears from
+ * a leader.
  */
 const COMMIT_LAG_MAX = 1024;
 const NO_DATA = new Uint8Array(0);
@@ -105,8 +106,9 @@ class Raft implements RaftCore {
   /** The term, vote and commit index that were last handed out to be written to disk. */
   #written: HardState;
   /**
-   * True while leases are on and this node has no term on its disk. If it crashed now, it would restart as if
-   * the group had never had a leader, and could vote while the leader still holds a lease.
+   * True while leases are on and this node has not yet stored any term on disk. After a crash, the node would
+   * not know that the group has had a leader, and might vote during that leader's lease. So replies to
+   * heartbeats, which renew the lease, wait until the term is synced.
    */
   #mayForgetTerms: boolean;
 
@@ -183,9 +185,11 @@ class Raft implements RaftCore {
   }
 
   /**
-   * Sends the leader a heartbeat reply, although no heartbeat has arrived. The reply proves that this
-   * follower is alive, and wakes a quiescent leader. It also asks the leader to send its next commit index
-   * without waiting for a heartbeat, so that stale reads here see new writes sooner.
+   * Sends the leader an unsolicited heartbeat reply, which has two uses:
+   *
+   * - It wakes a quiescent leader, and shows that this follower is alive.
+   * - It asks the leader to send the next commit index at once, so that stale reads here see new writes
+   *   sooner.
    */
   #replyToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
@@ -219,8 +223,8 @@ class Raft implements RaftCore {
     if (message.to !== this.#config.id || message.from === this.#config.id) return;
     if (isAnswer(message) && !isMember(this.membership.configuration, message.from)) return;
     this.#wakeSelf();
-    // A request of an older term is answered with the current term. A newer term is adopted (Raft §5.1), but
-    // not always from a vote request, which may be ignored or be only a pre-vote.
+    // A message with a newer term normally makes this node adopt that term (Raft §5.1). Vote requests are
+    // handled separately, because a pre-vote or an ignored request must leave the term unchanged.
     if (message.term < this.term) this.#answerOld(message);
     else if (message.kind === "vote") this.#election.onVoteRequest(message);
     else if (message.kind === "voteReply" && message.preVote && message.granted) {
@@ -326,8 +330,8 @@ class Raft implements RaftCore {
 
   continueAlone(index: LogIndex): void {
     this.#wakeSelf();
-    // The no-op entries below take indexes at which the lost leader may have written other entries. Raft
-    // identifies an entry by its index and term, so give them a new term.
+    // Start a new term for the no-op entries below. The lost leader may have written different entries at the
+    // same indexes, and two different entries must never have the same index and term.
     this.#election.becomeFollower(nextTerm(this.term));
     this.#updateRole();
     while (this.#log.lastIndex < index) this.#log.append(this.term, "noop", NO_DATA);
@@ -368,8 +372,8 @@ class Raft implements RaftCore {
     if (term > this.term) this.#election.becomeFollower(term);
     this.#updateRole();
     this.#election.onLeaderHeard(from);
-    // Install the snapshot only if this log lacks its last entry. Otherwise the log already has everything
-    // that the snapshot covers (Raft §7).
+    // If this log already holds the snapshot's last entry, it also holds all earlier entries. Committing them
+    // is then enough, and the snapshot is not installed (Raft §7).
     if (index > this.#log.commit && this.#log.term(index) !== lastTerm) this.#log.install(snapshot);
     else this.#log.commitTo(index);
     this.#answerAppend(from, true, index, index);
@@ -486,13 +490,13 @@ class Raft implements RaftCore {
 
   #onHeartbeat(heartbeat: Heartbeat): void {
     if (heartbeat.commit > this.#log.lastIndex && heartbeat.commit <= (this.#config.floor?.index ?? 0)) {
-      // The leader believes that this node has entries that it lacks: they were deleted with an earlier
-      // replica of the group. Send a rejection, so that the leader sends them again.
+      // The leader's commit index lies beyond this node's log. This node once acknowledged those entries, but
+      // lost them when its earlier replica of the group was deleted. Reject, so that the leader resends them.
       this.#answerAppend(heartbeat.from, false, heartbeat.commit, this.#log.lastIndex);
       return;
     }
     this.#log.commitTo(heartbeat.commit);
-    // No reply if this node quiesces too: a reply would wake the leader.
+    // If the leader asks to quiesce and this node is up to date, do not reply: a reply would wake the leader.
     if (heartbeat.quiesce && this.#log.lastIndex === heartbeat.commit) this.#quiescent = true;
     else this.#answerHeartbeat(heartbeat, heartbeat.readRound);
   }
@@ -501,8 +505,9 @@ class Raft implements RaftCore {
    * Replies to a heartbeat, normally without waiting for the disk. The reply only confirms that this node
    * knows no newer term, and a crash cannot make that untrue.
    *
-   * With leases, the reply is also a promise not to vote for an election timeout. A restarted node keeps the
-   * promise only if it finds a term on its disk. So a node without a stored term replies after the sync.
+   * With leases, the reply also promises that this node will not vote for one election timeout. After a
+   * restart, the node honors that promise only if it finds a term on its disk. So if no term is stored yet,
+   * the reply waits for the sync.
    */
   #answerHeartbeat(heartbeat: Heartbeat, readRound: number): void {
     const reply: HeartbeatReply = {

@@ -8,8 +8,7 @@ const BUDGET_MS = 5;
 
 /**
  * Limits the time that a node spends on Redis commands in one turn, so that peers and other clients are
- * served too. The budget is checked only between transactions, so the last transaction may overrun it. A
- * separate limit, `work`, applies to each transaction.
+ * served too. The budget is checked only between transactions, so the last transaction may overrun it.
  */
 export class TurnBudget {
   readonly work: WorkMeter;

@@ -24,7 +24,7 @@ export interface ForwarderDependencies {
   readonly clock: Clock;
   readonly limits: ForwarderLimits;
   readonly network: Pick<PeerNetwork, "forward" | "silentMs">;
-  /** How a keyspace is replicated; `undefined` stands for the keyspace `default`. */
+  /** Returns the replication mode of a keyspace. Pass `undefined` for the keyspace `default`. */
   readonly modeOf: (keyspace: KeyspaceId | undefined) => Mode;
 }
 
@@ -47,8 +47,8 @@ export class Forwarder {
   readonly #sessions = new Map<ShardId, WriteSession>();
   #isRetryScheduled = false;
   /**
-   * By how much the retry timer fired late, or 0 outside its callback. This node was too busy to read from
-   * its peers during that delay, so the delay is subtracted from the time for which a peer has been silent.
+   * How late the retry timer has fired. It is 0 outside the timer's callback. A late timer means that this
+   * node was too busy to read from its peers, so the delay does not count as silence of a peer.
    */
   #stalledMs = 0;
   #heldBytes = 0;

@@ -33,9 +33,8 @@ export class GroupReports {
    * Returns a report for each group that this node leads, if the metadata is out of date on the group's
    * members, its shards, or whether it is pinned. The report is repeated until the metadata matches.
    *
-   * A new leader also sends one report if nothing has changed. The previous leader may have begun to add a
-   * node without committing the change, and that node needs a report from a newer term to learn that it is
-   * not a member.
+   * A new leader sends one report even if nothing has changed. Suppose that the previous leader began to add
+   * node N, but never committed the change. Only a report from a newer term tells N that it is not a member.
    */
   take(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;
@@ -76,7 +75,7 @@ export class GroupReports {
     return true;
   }
 
-  /** Whether `term` is newer than `known`, and this node has led in it for `LATER_TERM_MS`. */
+  /** Whether this node leads in a newer term than `known`, and has done so for at least `LATER_TERM_MS`. */
   #isLaterTerm(shard: ShardId, known: number, term: number, nowMs: number): boolean {
     if (term <= known) return false;
     const led = this.#led.get(shard);

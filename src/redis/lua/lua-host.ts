@@ -34,9 +34,11 @@ export class LuaHost {
   }
 
   /**
-   * Undoes (if `undoes` is true) or keeps the changes that Lua functions have made to the variables of their
-   * libraries. Returns whether it has undone any. Call it outside of `WorkMeter.measure`, so that no CPU
-   * limit can abort it halfway.
+   * Lua functions can change the variables of their library, and a rolled-back step must leave no such
+   * change. This method undoes the pending changes if `undoes` is true, and otherwise keeps them. Returns
+   * whether anything was undone.
+   *
+   * Call it outside of `WorkMeter.measure`, so that no CPU limit can abort it halfway.
    */
   endTentativeCalls(undoes: boolean): boolean {
     return this.#interpreter?.endTentativeCalls(undoes) ?? false;

@@ -14,7 +14,6 @@ import type { WaitersDependencies } from "./waiters.ts";
 /** Where a nested command runs: in a MULTI block or in a Lua script. */
 export type Nesting = "multi" | "lua";
 
-/** What the runner needs from its node. */
 export interface RunnerDependencies extends WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "wallMs" | "timer">;
   readonly random: Random;
@@ -44,8 +43,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   receiversOf(message: PublishedMessage): number;
   info(sections: Arguments): string;
   /**
-   * Converts an exception to a response. An unexpected exception is logged, or thrown again if the node must
-   * stop.
+   * Converts an exception to an error response, and logs the exception if it is unexpected. An exception that
+   * must stop the node is thrown again.
    */
   failureResponse(error: unknown): ErrorResponse;
 }

@@ -14,8 +14,8 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import { DiskWait } from "../../storage/table/disk-wait.ts";
 
 /**
- * Returned instead of a response if a request needs data from the disk. The replica then parks the request,
- * so a client sees this error only after a timeout.
+ * Marks a request that needs data from the disk. The replica does not send this error, but parks the request
+ * and runs it again later. The client gets the error only if the request times out while parked.
  */
 export const ON_DISK = errorResponse(
   "UNAVAILABLE",
@@ -36,7 +36,7 @@ export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
   return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
 }
 
-/** What a parked request waits for: a `DiskWait`, or room in a keyspace with a size limit. */
+/** What a parked request waits for: either a read from the disk, or free space in a keyspace that is full. */
 export interface Wait {
   whenOver(listener: () => void): void;
   cancel(): void;

@@ -3,8 +3,8 @@
  * no write, and the node keeps nothing for a watcher between its requests. Only applied entries are read, so
  * every replica gives the same changes for a position.
  *
- * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent
- * group, except for the backup of a group that takes part in transactions across groups.
+ * If there are no new changes, a request waits on the leader (`waiting-reads.ts`). A watcher's waiting
+ * request does not wake a quiescent group.
  *
  * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are
  * kept (`log/log-history.ts`).
@@ -44,8 +44,8 @@ export interface ChangeFeedDependencies {
 }
 
 /**
- * A request waits at most this long for changes. Even an empty response advances the watcher's position in
- * the log, so the watcher has little to read again after a failover.
+ * A request waits at most this long for changes, and then gets an empty response. That response still tells
+ * the watcher the current log position, so the watcher need not reread much of the log after a failover.
  */
 const WAIT_MS_MAX = 2500;
 /**
@@ -77,7 +77,10 @@ export class ChangeFeed {
     this.#pages = new LogPages(deps.sizes);
   }
 
-  /** `replica` must belong to the group that begins with the request's first shard. */
+  /**
+   * Queues a request for changes. `replica` must belong to the group that begins with the request's first
+   * shard.
+   */
   read(replica: Replica, request: Changes, sink: ReplySink, requestId: number): void {
     const mayWait = request.waitMs > 0 && !request.isFallback;
     const waitMs = mayWait ? Math.min(Math.max(request.waitMs, WAIT_MS_MIN), WAIT_MS_MAX) : 0;
@@ -189,9 +192,9 @@ export class ChangeFeed {
       this.#waiting.set(first, waiting);
     }
     waiting.add(read, this.#deps.clock.nowMs());
-    // A request without filters comes from a backup, which waits until the group's time has passed a certain
-    // point. If the group has taken part in transactions across groups, its feed reports only log time, which
-    // stands still while the group is idle. So propose an empty entry to advance the log time.
+    // A request without filters comes from a backup, which waits for the time in the responses to advance. In
+    // a group that has taken part in transactions across groups, that time is the log time. The log time of
+    // an idle group stands still, so advance it with an empty entry.
     const { replica, request } = read;
     if (
       request.filters === undefined &&
@@ -202,29 +205,30 @@ export class ChangeFeed {
   }
 
   /**
-   * Returns a time such that no change after `page` is dated earlier.
+   * Returns a lower bound for the times of all changes that follow `page`.
    *
-   * The time of the page is not enough, because a transaction across groups is dated by its commit at the
-   * coordinator, and reaches this log later. Two lower bounds hold for the time of that commit: the time of
-   * the transaction's first lock, and the time of the previous commit that this group applied.
+   * The page's own time is not such a bound: a transaction across groups has the time of its commit at the
+   * coordinator, but reaches this log later. That commit cannot be earlier than the transaction's first lock,
+   * or than the previous such commit in this group. So those two times serve as bounds.
    */
   #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
     const { clusterMs, ageMs } = this.#deps;
     const { locks, machine, logTimeMs } = replica;
     const locksChangedMs = machine?.locks.changedMs;
     const isAtEnd = page.next.index > replica.appliedIndex;
-    // If the locks have changed since the end of the page, or the group has split, the current locks say
-    // nothing about that point in the log. Fall back to the time of the page's last commit across groups.
+    // The code below relies on the group's current locks. After a split, or if the locks have changed since
+    // the page's last entry, the locks at that entry are unknown. The only safe bound is then the commit time
+    // of the page's last transaction across groups (0 if there is none).
     if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
       return page.commitMs;
     const timeMs = Math.min(
       isAtEnd ? logTimeMs : page.timeMs,
       locks.held?.sinceMs ?? Number.POSITIVE_INFINITY,
     );
-    // An idle leader may report its clock, which is ahead of the log time. That is slightly unsafe: if the
-    // next leader's clock is behind, a later write may be dated earlier. A backup could then include only
-    // half of a transaction across groups. So a group that has taken part in such transactions keeps to log
-    // time.
+    // The log time of an idle group stands still, so an idle leader reports the clock's time instead. That
+    // bound can be wrong if the next leader's clock is behind, and a backup could then include only half of a
+    // transaction across groups. So only a group that has never held locks for such a transaction reports the
+    // clock's time.
     if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
     return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
   }

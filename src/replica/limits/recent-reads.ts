@@ -6,16 +6,19 @@ import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 const BUCKET_BITS = 20;
 
 /**
- * A hash table of when each key of an evicting keyspace was last read on this node. Time is measured in
- * revisions of the key's group. The table has a fixed size of 6 MiB, so a read may overwrite the cell of
- * another key. That other key then counts as last used at its last write.
+ * Records when each key was last read on this node, so that eviction can prefer keys that were not used
+ * lately. Time is measured in revisions of the key's group.
+ *
+ * The hash table has a fixed size of 6 MiB, so one key may overwrite the cell of another. Eviction then
+ * judges the overwritten key by its last write alone.
  */
 export class RecentReads {
   readonly #limits: () => SizeLimits;
   /**
-   * The two arrays form the cells, and are allocated at the first read. The low bits of a key's hash select a
-   * cell. Its fingerprint is the rest of the hash plus one, so that 0 marks an empty cell. Its revision is
-   * cut to 32 bits.
+   * The hash table, allocated at the first read. The low bits of a key's hash are its index in both arrays.
+   *
+   * - `fingerprints`: the remaining bits of the hash plus one, or 0 for an empty cell.
+   * - `revisions`: the low 32 bits of the revision at the last read.
    */
   #table: { readonly fingerprints: Uint16Array; readonly revisions: Uint32Array } | undefined;
 

@@ -63,11 +63,11 @@ export class GroupReader {
 
   /**
    * Executes a read. The bytes of the response may be borrowed from the engine. A scan may end its page after
-   * skipping `deletedKeysMax` deleted keys. Three results mean that the read must run again later:
+   * skipping `deletedKeysMax` deleted keys. Three results mean that the caller must run the read again later:
    *
-   * - `undefined`: after the leader has committed an entry that advances the log time or pins the group.
-   * - `LOCKED`: after locks are released. A stale read ignores locks.
-   * - `ON_DISK`, only with `mayMiss`: after the data has been fetched from the disk.
+   * - `undefined`: the leader must first commit an entry that advances the log time or pins the group.
+   * - `LOCKED`: a key is locked by a transaction across groups. A stale read ignores locks.
+   * - `ON_DISK`: data must first be fetched from the disk. This result occurs only if `mayMiss` is set.
    */
   read(
     home: ShardId,
@@ -105,8 +105,8 @@ export class GroupReader {
       case "watchStart":
         return startWatch({ ...this.#deps, data: machine.data }, request, time);
       case "openSnapshot":
-        // A snapshot must not contain expired keys. If the log time may lag behind the clock, return
-        // `undefined`: the read runs again after a new entry has advanced the log time.
+        // A snapshot must not contain expired keys, but the log time may lag behind the clock. Returning
+        // `undefined` makes the leader advance the log time with a new entry, and then repeat this read.
         return time.checksClockExpiry
           ? undefined
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
@@ -137,8 +137,8 @@ export class GroupReader {
   }
 
   /**
-   * Prepares for a scan, which needs the engine's recent writes in key order. Each call sorts only some of
-   * them, so call it again until it returns `true`.
+   * Sorts a portion of the engine's recent writes, because a scan needs them in key order. Call this method
+   * repeatedly until it returns `true`, which means that the scan can start.
    */
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
@@ -155,8 +155,8 @@ export class GroupReader {
   }
 
   /**
-   * Returns the shards in which any locked key makes the request wait, because the request reads the whole
-   * shard (for example, to count its keys). A watch waits only for its first page, because its later pages
+   * Returns the shards that the request reads in full, for example to count their keys. The request must wait
+   * while any key of those shards is locked. For a watch, only the first page counts, because the later pages
    * come from a snapshot.
    */
   #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {

@@ -29,7 +29,10 @@ interface Round {
 export interface ReadyReads {
   readonly index: LogIndex;
   readonly reads: readonly WaitingRead[];
-  /** Whether the reads have already waited for the log time to advance. They wait only once. */
+  /**
+   * Whether the reads found an expired key, and have already waited for an entry that advances the log time.
+   * A read waits for such an entry at most once.
+   */
   readonly hasWaited: boolean;
 }
 
@@ -66,8 +69,9 @@ export class ReadQueue {
 
   /**
    * Assigns the gathered reads to ReadIndex rounds. `open` returns the number of the round to join, or
-   * `undefined` if this node is not the leader; the reads then fail with `refusal`. Returns the number of
-   * failed reads.
+   * `undefined` if this node is not the leader.
+   *
+   * On a node that does not lead, the reads fail with `refusal`. Returns the number of failed reads.
    */
   submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
     // Submit the lease reads first. Otherwise they would join the round that the other reads open, and would
@@ -101,7 +105,10 @@ export class ReadQueue {
     for (const waiting of this.#rounds) if (waiting.round === round) waiting.index = index;
   }
 
-  /** Fails the unconfirmed rounds up to `round`: leadership was lost. Returns the number of reads. */
+  /**
+   * Fails the unconfirmed rounds up to `round`, because this node has lost its leadership. Returns the number
+   * of failed reads.
+   */
   lost(round: number): number {
     return this.#fail(
       (waiting) => waiting.round <= round && waiting.index === undefined,
@@ -117,7 +124,10 @@ export class ReadQueue {
     this.#late.push({ index, reads, hasWaited: true });
   }
 
-  /** Fails the rounds whose first read arrived before `startedBeforeMs`. Returns the number of reads. */
+  /**
+   * Fails the reads of each round whose first read arrived before `startedBeforeMs`. Returns the number of
+   * failed reads.
+   */
   expire(startedBeforeMs: number): number {
     const late = this.#expireLate(startedBeforeMs);
     if (this.#rounds.length === 0 || this.#rounds[0]!.reads[0]!.startedMs >= startedBeforeMs) return late;

@@ -20,7 +20,7 @@ type PendingEntry = PendingValue | number;
 /** The pending keys of one keyspace in one shard. */
 interface PendingKeyspace {
   readonly entries: Map<string, PendingEntry>;
-  /** The revision of a pending `clear`, which hides all applied keys. */
+  /** The revision of a pending `clear` (as by FLUSHDB), if any. Reads must then ignore the applied keys. */
   clearedAt: number | undefined;
   /**
    * The sorted keys of `entries`, computed when a scan first needs them. May include keys that were discarded
@@ -55,8 +55,8 @@ export class Overlay {
   /** Buffers for edited values. All of them become free for reuse when `#index` is cleared. */
   readonly #buffers = new BufferPool();
   /**
-   * The revision of the last mutation that set a deadline or wrote a page. Until it is applied,
-   * `mayHaveDependents` must return `true`.
+   * The revision of the last mutation that set a deadline or wrote a page. While that mutation is pending,
+   * some key may have an item in the expiry index or pages that the applied data does not show yet.
    */
   #dependentsRevision = 0;
   #lastKey: Uint8Array | undefined;
@@ -140,8 +140,8 @@ export class Overlay {
   }
 
   /**
-   * Returns a page of a collection, or `undefined` if the page is missing. A page may still be returned
-   * although a pending write deletes it. The bytes are borrowed until the next read.
+   * Returns a page of a collection, or `undefined` if the page is missing. The bytes are borrowed until the
+   * next read. Pending deletions of pages are ignored, which is safe because nothing reads a deleted page.
    */
   findPage(
     shard: ShardId,

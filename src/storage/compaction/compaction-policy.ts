@@ -48,8 +48,8 @@ export interface CompactionLimits extends LevelLimits {
 }
 
 /**
- * A table that is written or moved to level n may overlap at most this many times `tableBytes` in level n +
- * 1. This bounds the cost of compacting that table later.
+ * Limits how much of the next level a new or moved table may overlap, as a multiple of `tableBytes`. This
+ * bounds the cost of compacting that table later.
  */
 export const BELOW_TABLES = 10;
 
@@ -129,9 +129,9 @@ function pickRead(view: CompactionView, limits: CompactionLimits): CompactionPla
 }
 
 /**
- * Plans a compaction of level 0 into `base`, the first deeper level in use. Tables that need no rewrite are
- * simply moved. If there are none, the oldest table is merged, along with all level 0 tables that are
- * connected to it by overlaps.
+ * Plans a compaction of level 0 into `base`, the first deeper level in use. The plan preferably moves tables
+ * down without rewriting them. If no table can be moved, the plan merges the oldest table and all level 0
+ * tables that overlap it, directly or through other tables.
  */
 function pickLevel0(
   { levels }: CompactionView,
@@ -171,8 +171,8 @@ function pickPush(view: CompactionView, limits: CompactionLimits, level: number)
 }
 
 /**
- * Plans the compaction of one table into the next level. If possible, the table is moved without a rewrite,
- * unless it has much garbage that a rewrite would remove.
+ * Plans the compaction of one table into the next level. Moving the table without a rewrite is cheapest. But
+ * a table with much removable garbage is rewritten even if it could be moved.
  */
 export function pushPlan(
   view: CompactionView,
@@ -240,8 +240,8 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
 export const IDLE_SHARE = 1 / 4;
 
 /**
- * Looks for a table whose garbage is worth removing, from the deepest level up. Cleaning the deepest level
- * first is cheap, and leaves less to read for later merges into it.
+ * Looks for a table whose garbage is worth removing. The search starts at the deepest level, where a table
+ * can be rewritten alone. Later merges into that level then have less to read.
  */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
@@ -291,9 +291,9 @@ function pickLevel0Garbage(
 }
 
 /**
- * Plans the removal of a table's garbage: a merge with the deeper tables that it overlaps, or else a rewrite.
- * Returns `undefined` if that would free less than the fraction `share` of the bytes read. A range tombstone
- * is assumed to free enough, because it may hide any number of entries.
+ * Plans the removal of a table's garbage. The table is merged with the deeper tables that it overlaps, or is
+ * rewritten alone if there are none. Returns `undefined` if the plan would free less than the fraction
+ * `share` of the bytes it reads. A table with a range tombstone is always assumed to free enough.
  */
 export function garbagePlan(
   view: CompactionView,

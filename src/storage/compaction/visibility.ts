@@ -49,8 +49,8 @@ export class Stripes {
 }
 
 /**
- * Returns a test of whether the older of two tombstones over the same keys is still needed. It is needed only
- * if a snapshot lies between their sequence numbers.
+ * Returns a function that tells whether the older of two range tombstones over the same keys must be kept.
+ * The older tombstone is needed only if a snapshot lies between the two sequence numbers.
  */
 export function stillRead(stripes: Stripes): StillRead {
   return (older, newer) => stripes.of(older) !== stripes.of(newer);

@@ -11,7 +11,10 @@ export interface NodeOrder {
   last(): number;
   next(place: number): number;
   previous(place: number): number;
-  /** The first place with `key` and a sequence number of at most `sequence`, or else with a greater key. */
+  /**
+   * Returns the place of the newest version of `key` whose sequence number is at most `sequence`. If there is
+   * no such version, returns the first place with a greater key.
+   */
   atOrAfter(key: Uint8Array, sequence: number): number;
   /** The last place whose key is below `key`. */
   before(key: Uint8Array): number;
@@ -19,8 +22,8 @@ export interface NodeOrder {
 }
 
 /**
- * The nodes as a sorted array. The flush thread uses this instead of the skip list, because linking a skip
- * list would modify the nodes, which it shares with the main thread.
+ * The nodes of a memtable as a sorted array, for the flush thread. That thread cannot use the skip list:
+ * linking the list would modify the nodes, which are shared with the main thread.
  */
 export class SortedNodes implements NodeOrder {
   readonly #source: MemtableNodes;

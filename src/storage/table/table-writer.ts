@@ -129,7 +129,8 @@ export class TableWriter {
     if (order > 0 || (order === 0 && sequence >= this.#lastSequence))
       broken(`table ${this.#number}: an entry does not sort after the previous one`);
     if (this.#ended !== undefined) this.#indexEnded(keyBytes.subarray(keyStart, keyEnd));
-    // A key's versions may continue in the next partition, whose filter then needs the key as well.
+    // Add each distinct key to the partition's bloom filter. The first entry of a partition is always added,
+    // even if the previous partition ended with another version of the same key.
     if (order !== 0 || this.#partition.keys === 0)
       this.#partition.addKey(bloomHash(keyBytes, keyStart, keyEnd));
     if (order === 0) this.#overwritten++;

@@ -59,7 +59,7 @@ export const COMMANDS: readonly Command[] = [
   ...defineCommands("server", [], [aclCommand(() => NAMED_COMMANDS, findCommand)]),
 ];
 
-/** All commands and subcommands that ACL rules can name. `client`, for example, stands for CLIENT HELP. */
+/** All commands and subcommands that ACL rules can name. */
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [
   command,
   ...command.subcommands.values(),
@@ -88,7 +88,7 @@ export function findCommand(name: Uint8Array): Command | undefined {
 
 /** The error for an unknown command. It ends with a space, as in Redis. */
 export function unknownCommand(sent: Arguments): string {
-  // Only 128 characters of the arguments are shown, for which 64 arguments are more than enough.
+  // The error shows only about 128 characters of the arguments, so the first 64 arguments are enough.
   const args = withoutMarkedSecrets(sent.slice(0, 64));
   const name = shownText(args[0]!);
   let shown = "";

@@ -45,8 +45,7 @@ const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
 /**
- * Carries out the plans of a connection's commands: sends their requests, and turns the responses into
- * replies.
+ * Executes the commands of one connection: sends their requests, and turns the responses into Redis replies.
  */
 export class Dispatcher implements ReplySink {
   readonly #client: Client;
@@ -76,7 +75,10 @@ export class Dispatcher implements ReplySink {
     return this.#readOrder.isRepeating;
   }
 
-  /** Whether a read sent now is likely to overtake an earlier read. `ReadOrder` would then repeat it. */
+  /**
+   * Whether a read sent now is likely to be answered before an earlier read of this connection. Such a read
+   * is executed a second time, so that it cannot return older data than the earlier read.
+   */
   get mayRepeatRead(): boolean {
     const { clock, overtakenAtMs, isDiskCold } = this.#client.server;
     return !this.#replies.isEmpty && (clock.nowMs() - overtakenAtMs < OVERTAKEN_LATELY_MS || isDiskCold());
@@ -116,9 +118,10 @@ export class Dispatcher implements ReplySink {
   };
 
   /**
-   * Whether to cancel an unsent write because the client has disconnected. That happens in three cases:
+   * Whether to cancel an unsent write because its client has disconnected. Most such writes still run, since
+   * a client may send writes and close without reading the replies. A write is cancelled if:
    *
-   * - The write has had to wait for a leader (`isDelayed`).
+   * - It has had to wait for a leader (`isDelayed`).
    * - It is a blocking command such as BLPOP, whose popped element would be lost.
    * - An earlier write of the connection was cancelled.
    */
@@ -148,7 +151,10 @@ export class Dispatcher implements ReplySink {
     guard.later(this.flush);
   }
 
-  /** Sends a command as requests of the binary protocol. `expectedBytes` estimates the size of a response. */
+  /**
+   * Translates a command into one or more requests of the binary protocol, and sends them. For example, MGET
+   * may become several reads. `expectedBytes` estimates the size of one response.
+   */
   sendParts(translate: Translate, args: Arguments, position: number, expectedBytes = 0): void {
     const client = this.#client;
     const pending = this.#replies.pendingAt(position);
@@ -189,8 +195,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Turns an exception into an error reply for the command at `position`, or for all commands of `pipeline`
-   * if they share one request.
+   * Turns an exception into an error reply for the command at `position`. If `pipeline` is given, all its
+   * commands get that reply.
    */
   fail(
     position: number,
@@ -207,8 +213,9 @@ export class Dispatcher implements ReplySink {
     const { position } = exec;
     new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
       const command = commandIn(findCommand(args[0]!)!, args);
-      // A command of the block that runs on this node may send a request under EXEC's position. Forget EXEC's
-      // own request, so that the new response is not mistaken for the response to EXEC.
+      // EXEC's request has been answered. Now a command of the block runs on this node, and may send its own
+      // request under EXEC's position. Clear EXEC's request, so that the next response is not taken for
+      // EXEC's.
       exec.pipeline = undefined;
       exec.read = undefined;
       this.#guard(position, () => command.run!(this.#client, args, position));
@@ -277,8 +284,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Sends a command again in another form, if the leader has refused its whole request without executing
-   * anything. Returns `false` if the error is final.
+   * Retries a command that has failed with TOO_LARGE or CROSS_SHARD, for example by sending it to the
+   * coordinator or in parts. Returns `false` if no retry can help.
    */
   #resend(pending: PendingCommand, error: ErrorName): boolean {
     const { command, pipeline, read } = pending;
@@ -286,15 +293,15 @@ export class Dispatcher implements ReplySink {
     if (error === "TOO_LARGE") return this.#resendRefused(pending, pipeline);
     if (error !== "CROSS_SHARD") return false;
     if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
-      // An atomic read of several shards is refused until their group is pinned (kept from splitting). Only
-      // the leader can pin the group, so turn this stale read into one that goes to the leader.
+      // An atomic read of several shards needs their group to be pinned (kept from splitting). A stale read
+      // cannot pin the group, so send the read to the leader, which can.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       // The keys are in several groups, perhaps after a split that this node has not heard of. Send the
-      // command to the coordinator, or else divide it into one request per shard.
+      // command to the coordinator if possible. Otherwise divide the command into one request per shard.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
@@ -327,7 +334,7 @@ export class Dispatcher implements ReplySink {
     this.#sendCall([pending], false);
   }
 
-  /** Sends a failed command such as MGET again, as several requests of the binary protocol. */
+  /** Retries a command such as MGET as several separate requests, after it has failed as one atomic step. */
   #divide(pending: PendingCommand, expectedBytes: number): void {
     const { command, args, position } = pending;
     pending.pipeline = undefined;
@@ -336,8 +343,8 @@ export class Dispatcher implements ReplySink {
   }
 
   /**
-   * Calls `send` at the end of the turn. The caller may be running inside a replica's reply, and a replica
-   * must not get a new request there.
+   * Calls `send` at the end of the turn. A replica on this node may be delivering a response further up the
+   * call stack, and must not get a new request until that call returns.
    */
   #later({ position }: PendingCommand, send: () => void): void {
     this.#client.server.guard.later(() => this.#guard(position, send));
@@ -377,13 +384,13 @@ export class Dispatcher implements ReplySink {
       return;
     }
     if (first.isDivisibleRead && isError(replies[0]!)) {
-      // The read may have exceeded a limit of one step, so repeat it in parts. If the error has another
-      // cause, the parts report it again.
+      // A read such as MGET may have failed only because it is too large for one step. Retry it as several
+      // smaller requests. Any other error simply occurs again.
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       this.#divide(first, VALUE_BYTES_MAX);
       return;
     }
-    // The leader may end a pipeline after any step. The remaining commands return to their queue.
+    // The leader may have executed only the first steps of the pipeline. Queue the remaining commands again.
     if (replies.length < pipeline.length) {
       this.#scheduler.putBack(pipeline.slice(replies.length));
       first.pipeline = pipeline.slice(0, replies.length);
@@ -416,15 +423,15 @@ export class Dispatcher implements ReplySink {
       node: cluster.self,
       client: id,
       leadership: () => {
-        // A blocked command is sent again when this string changes, because a new leader or coordinator may
-        // not know that the client is waiting.
+        // This string identifies the current leaders of the command's groups. When the string changes, the
+        // blocked command is sent again, because a new leader may not know that the client is waiting.
         const used = pending.plan === "coordinated" ? [COORDINATOR_SHARD, ...own] : own;
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
-      // A blocked read is woken while the replica is applying an entry and can take no request, so send it at
-      // the end of the turn. Send a blocked write at once, so that it can join the log entry that the leader
-      // on this node is building.
+      // Resend a blocked read only at the end of the turn, because the replica wakes it in the middle of
+      // applying an entry. Resend a blocked write at once, so that it can join the log entry that this node
+      // is building as leader.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();

@@ -13,8 +13,8 @@ export interface ReplyQueueDependencies {
   readonly limits: ServerLimits;
   readonly times: { countError(text: string): void };
   /**
-   * A buffer for a reply that must wait for earlier replies. All connections share the buffer, which is empty
-   * between uses.
+   * Scratch space for encoding a reply that cannot be written to the output yet. All connections share this
+   * buffer, so it must be reset after each use.
    */
   readonly scratch: ByteWriter;
   scratchWriter(protocolVersion: 2 | 3): RespWriter;
@@ -63,7 +63,10 @@ export class ReplyQueue {
    * That is common: pipelined SETs all reply `+OK`.
    */
   #lastEarly: Uint8Array | undefined;
-  /** The bytes that commands have reserved for replies that they have not written yet. */
+  /**
+   * The memory, in bytes, that is reserved for replies that are not written yet, such as that of a large
+   * MGET.
+   */
   #reservedBytes = 0;
 
   /**
@@ -132,7 +135,7 @@ export class ReplyQueue {
     return this.#awaitsReply(position) ? this.#entry(position).pending : undefined;
   }
 
-  /** Whether any command that has not replied matches. The newest is tested first. */
+  /** Whether `matches` is true for any command that still awaits its reply. The newest is tested first. */
   some(matches: (pending: PendingCommand) => boolean): boolean {
     for (let i = this.#length - 1; i >= 0; i--) {
       const { pending } = this.#entry(this.#head + i);
@@ -147,8 +150,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Passes the next reply written at `position` to `take` instead of the client. The position stays open for
-   * another reply. EXEC uses this to collect several partial replies into one.
+   * Diverts the next reply at `position` to `take`, so that the client does not get it. A further reply can
+   * then be written at the same position. EXEC uses this to collect the replies of its commands.
    */
   capture(position: number, take: (reply: Uint8Array) => void): void {
     this.#captured = { position, take };
@@ -252,8 +255,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Reserves memory for a reply, or releases it if `bytes` is negative. Returns `false` if the reserved and
-   * the unread bytes now exceed `gatherBytesMax`.
+   * Reserves memory for a reply that is being assembled, or releases memory if `bytes` is negative. Returns
+   * `false` if the reservations plus the replies that the client has not read exceed `gatherBytesMax`.
    */
   reserve(bytes: number): boolean {
     this.#reservedBytes += bytes;
@@ -285,8 +288,8 @@ export class ReplyQueue {
     this.#deferred.answered(position);
     const mustWait = value !== undefined && !this.#hasRoom(position) && this.#isWanted(position);
     if (mustWait) this.#deferred.defer(position, read, value.length);
-    // If `read` was a repeated read, the room reserved for its value is free again. Queue a flush, which
-    // repeats further deferred reads if they fit now.
+    // This response may have freed room that was reserved for it. Queue a flush, which resends the deferred
+    // reads that fit now.
     if (!this.#deferred.isEmpty) this.#connection.queueFlush();
     return mustWait;
   }
@@ -301,8 +304,9 @@ export class ReplyQueue {
   }
 
   /**
-   * Whether the output has room for the reply at `position`. For the oldest command, the buffered replies of
-   * later commands are ignored. They wait for its reply, so counting them could block it forever.
+   * Whether the output has room for the reply at `position`. Buffered replies normally count as used room,
+   * but not for the oldest reply. The buffered replies can be sent only after the oldest one, so counting
+   * them there could cause a deadlock.
    */
   #hasRoom(position: number): boolean {
     const ahead = this.#connection.unreadBytes + this.#deferred.expectedBytes;
