@@ -41,9 +41,9 @@ const EXPIRIES = ["clear", "keep", "after", "at"] as const satisfies readonly Ex
 const DEADLINE_CONDITIONS = ["ifNone", "ifSome", "ifLater", "ifEarlier"] as const;
 
 /**
- * Begins the body of a request on keys, which `endKeyBody` ends. The body has `count` items, followed by
- * optional ones: the keyspace, and then the consistency level and the context of a leaderless write. The
- * default keyspace is omitted, since most requests are for it.
+ * Writes the array header of a request on keys. The caller then writes `count` items, and calls `endKeyBody`.
+ * The header also counts the optional items that `endKeyBody` writes: the keyspace, unless it is the default,
+ * and the consistency level and context of a leaderless write.
  */
 export function beginKeyBody(writer: ByteWriter, count: number, { keyspace, quorum }: InKeyspace): void {
   const more = keyspace === undefined ? 0 : quorum === undefined ? 1 : 3;

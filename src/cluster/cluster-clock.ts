@@ -17,7 +17,10 @@ export interface ClusterClockDependencies {
 export const TRUSTED_MS = 500;
 /** A ping with a longer round trip is ignored, because its measurement is too imprecise. */
 const ROUND_TRIP_MS_MAX = 2 * TRUSTED_MS;
-/** The maximum time for which writes wait until another node confirms the time. */
+/**
+ * After a start or a jump of the wall clock, writes wait at most this long for another node to confirm the
+ * time.
+ */
 const UNSETTLED_MS_MAX = 1_000;
 
 /**

@@ -58,8 +58,8 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
 }
 
 /**
- * Whether the write may add data, and so must be refused in a full keyspace. A transaction that puts only the
- * keys of the client library's locks does not count, so that clients can still take locks.
+ * Whether the write may add data, and so must be refused in a full keyspace. The client library stores its
+ * locks as keys. A transaction that puts only such keys is let through, so that clients can still take locks.
  */
 export function mayAddData(request: DataWrite): boolean {
   if (request.kind === "batch") return true;
@@ -71,8 +71,8 @@ export function mayAddData(request: DataWrite): boolean {
 }
 
 /**
- * The response is borrowed until the transaction is used again. `ageMs`, the staleness of the replica's data,
- * is passed on to the client.
+ * Executes a read request. The response is borrowed until the transaction is used again. `ageMs` tells the
+ * client how stale the replica's data is.
  */
 export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
   switch (request.kind) {

@@ -98,7 +98,10 @@ function listenError(host: string, port: number, cause: unknown): ListenError {
   return new ListenError(code, message, { cause });
 }
 
-/** Connects to `target`: the name `host` or one of its IP addresses. TLS verifies the name `host`. */
+/**
+ * Connects to `target`, which is `host` itself or one of its IP addresses. In both cases, TLS checks the
+ * certificate against `host`.
+ */
 function connect(
   host: string,
   target: string,
@@ -182,7 +185,7 @@ class BunConnection implements Connection, SocketOwner {
   readonly #finishStallMs: number;
   readonly #queue = new OutgoingQueue();
   #socket: BunSocket | undefined;
-  /** An outgoing socket until its TLS handshake is done. */
+  /** The socket of an outgoing connection while its TLS handshake is in progress. */
   #dialed: BunSocket | undefined;
   /** The TLS settings of an accepted connection, until its first byte shows whether the client wants TLS. */
   #offeredTls: TlsSource | undefined;
@@ -374,7 +377,7 @@ class BunConnection implements Connection, SocketOwner {
    * already arrived.
    */
   #shutDown(): void {
-    // A connection that has not opened yet is shut down when it does.
+    // There is no socket yet. The shutdown happens as soon as the connection opens.
     if (this.#socket === undefined) return;
     this.#phase = "shutDown";
     this.#watchForStall();

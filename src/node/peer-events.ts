@@ -32,7 +32,7 @@ interface PeerEventsDependencies {
 /** Passes the handshakes, messages and connection changes of peers to the components that they concern. */
 export class PeerEvents implements PeerListener {
   readonly #node: PeerEventsDependencies;
-  /** The nodes that this one has an outgoing connection to. */
+  /** The nodes to which this node has an outgoing connection. */
   readonly #connected = new Set<NodeId>();
   #rejection: StartError | undefined;
 

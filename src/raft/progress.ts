@@ -20,14 +20,19 @@ export type FlowLimits = Pick<RaftConfig, "appendBytesMax" | "inflightAppendsMax
 export class Progress {
   readonly node: NodeId;
   readonly #limits: FlowLimits;
-  /** The tick at which the leader last heard this follower, or else began to track it. */
+  /**
+   * The tick at which the leader last heard from this follower. Initially, the tick at which tracking began.
+   */
   heardAt: number;
   /**
    * Whether the follower has answered since the leader was elected. It is reset when the connection breaks,
    * and when a quiescent group wakes up.
    */
   hasAnswered = false;
-  /** The highest `readRound` of a heartbeat that the follower has answered. Reads wait for such answers. */
+  /**
+   * The newest round of reads for which this follower has confirmed the leadership, by answering a heartbeat
+   * with that `readRound`.
+   */
   confirmedRound = 0;
 
   #state: ProgressState = "probe";
@@ -62,9 +67,9 @@ export class Progress {
   }
 
   /**
-   * Called when a quiescent group wakes up. The follower had no heartbeats to answer meanwhile, so that time
-   * must not count as silence. `wasActive` says whether the follower was responding before the group went
-   * idle.
+   * Called when a quiescent group wakes up. The leader has sent no heartbeats meanwhile, so the follower's
+   * silence is no sign of a failure. `wasActive` says whether the follower was responding before the group
+   * became quiescent.
    */
   slept(wasActive: boolean, now: number): void {
     this.hasAnswered = false;
@@ -89,8 +94,8 @@ export class Progress {
   wantsAppend(lastIndex: LogIndex): boolean {
     if (this.#state === "snapshot") return false;
     if (this.#nudge) return true;
-    // A probe is due if there are entries to send. It is also due if the follower has not yet confirmed the
-    // entry before `next`, because the answer shows whether the follower has that entry.
+    // Probe even if there are no entries to send, as long as the follower has not confirmed the entry before
+    // `next`. Only the answer to a probe tells the leader whether the follower has that entry.
     if (this.#state === "probe") {
       return !this.#probeSent && (this.#next <= lastIndex || this.#match < this.#next - 1);
     }
@@ -137,8 +142,8 @@ export class Progress {
   }
 
   /**
-   * Records an append of `bytes` with the entries from `next` to `last`. Returns `false`, and the append must
-   * wait, if too many bytes are in flight.
+   * Records that an append with the entries from `next` to `last` is being sent. Returns `false` if too many
+   * bytes are in flight already; the caller must then not send the append.
    */
   send(last: LogIndex, bytes: number, now: number): boolean {
     if (this.#state === "probe") {
@@ -208,8 +213,9 @@ export class Progress {
   }
 
   /**
-   * Resets `match`, because the follower may have lost entries that it acknowledged. Allowed only for a
-   * learner, or for a voter that an operator has readmitted with another data directory.
+   * Resets `match`, because the follower may have lost entries that it acknowledged. This is safe for a
+   * learner, which never counts toward a commit. For a voter, it is allowed only after an operator has
+   * readmitted the node with a new data directory.
    */
   forget(): void {
     this.#match = INDEX_ZERO;
@@ -243,10 +249,11 @@ export class Progress {
     // Require a new answer. Otherwise the leader could quiesce (stop its heartbeats) now, and would never
     // notice that the follower is gone.
     this.hasAnswered = false;
-    // Leave a snapshot transfer alone: it resumes after the reconnect, or ends in `missedSnapshot`.
+    // Keep the state during a snapshot transfer: the transfer resumes after the reconnect, or reports its own
+    // failure.
     if (this.#state === "snapshot") return;
-    // Keep `next` if the leader was still searching for the matching entry. `match` may be 0 then, and going
-    // back to it would resend the whole log.
+    // While probing, the leader has not found the matching entry yet, so `match` may still be 0. Keep `next`
+    // in that state, because restarting from `match` would resend the whole log.
     this.waitAt(this.#state === "probe" ? this.#next : indexPlus(this.#match, 1), now);
   }
 

@@ -42,7 +42,9 @@ export class ReadRounds {
     return this.#newest;
   }
 
-  /** Opens a round without a read, if none is open, to renew a lease. */
+  /**
+   * Opens a round, unless one is open. Even a round without reads is useful: it renews the leader's lease.
+   */
   renew(now: number): void {
     if (this.#open) return;
     this.#open = true;
@@ -51,7 +53,10 @@ export class ReadRounds {
     this.#newest++;
   }
 
-  /** Grants a read without heartbeats, because the leader holds a lease. No round may be open. */
+  /**
+   * Grants a read without heartbeats, because the leader holds a lease. The caller must ensure that no round
+   * is open.
+   */
   grantNow(index: LogIndex): number {
     assert(!this.#open, "raft reads: a lease granted a read while a round was open");
     const round = ++this.#newest;
@@ -83,9 +88,10 @@ export class ReadRounds {
   }
 
   /**
-   * Lets the reads of all rounds up to number `confirmed` proceed. Returns the time at which the newest of
-   * these rounds was opened, or `undefined` if there is none. `termStart` is the index of the first entry of
-   * the leader's term. That entry must already be committed.
+   * Lets the reads of all rounds up to number `confirmed` proceed. Returns the time at which the newest such
+   * round was opened, or `undefined` if no such round was waiting.
+   *
+   * `termStart` is the index of the first entry of the leader's term, which must already be committed.
    */
   grant(confirmed: number, termStart: LogIndex): number | undefined {
     let count = 0;
@@ -101,8 +107,9 @@ export class ReadRounds {
   }
 
   /**
-   * Keeps the current rounds from starting a lease. A lease counts from the time at which its round was
-   * opened, so that time is set to the infinite past.
+   * Keeps the current rounds from starting a lease, for example after the machine was suspended. A lease
+   * counts from the opening of its round, so an opening time of -Infinity gives a lease that has already
+   * expired.
    */
   forgetTimes(): void {
     this.#openedAt = Number.NEGATIVE_INFINITY;
@@ -131,8 +138,8 @@ export class ReadRounds {
   }
 
   /**
-   * Returns the number of the newest round that was waiting when this node lost its leadership. The reads of
-   * that round, and of earlier rounds that are still waiting, will never be granted.
+   * Returns the number of the newest round that was waiting when this node lost its leadership. All reads
+   * that still wait in rounds up to that number will never be granted.
    */
   takeLostUpTo(): number {
     this.#hasNewLoss = false;

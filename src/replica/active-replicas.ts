@@ -8,7 +8,7 @@ import type { Replica } from "./replica.ts";
  */
 export class ActiveReplicas implements Iterable<Replica> {
   readonly #active = new Set<Replica>();
-  /** The replicas of quiescent groups, by the node that leads the group. */
+  /** The replicas of quiescent groups, keyed by the leader's node. */
   readonly #resting = new Map<NodeId, Set<Replica>>();
 
   [Symbol.iterator](): Iterator<Replica> {

@@ -12,7 +12,10 @@ import { caughtUp } from "./replica-status.ts";
 
 type Dependencies = Pick<ReplicaDependencies, "self" | "group" | "log" | "limits" | "hasLeaderlessData">;
 
-/** How long a leader tries to transfer leadership before it removes its own vote, in election timeouts. */
+/**
+ * A leader that is to be removed from the voters first tries to transfer leadership, for this many election
+ * timeouts.
+ */
 const YIELDING_TIMEOUTS = 2;
 
 /** Changes the members of a group step by step, and decides when a change is final. */
@@ -54,8 +57,9 @@ export class MemberChanges {
   }
 
   /**
-   * On a leader, returns the group's members once the last membership change is complete and applied. The
-   * result must be final, because the cluster deletes the group's replicas on all nodes that it omits.
+   * On a leader, returns the group's members once the last membership change is complete and applied. An
+   * earlier answer would be dangerous, because the cluster deletes the replicas of all nodes that are not
+   * listed.
    */
   committed(appliedIndex: LogIndex): CommittedMembers | undefined {
     const { role, term, commitIndex, membership } = this.#core;
@@ -69,8 +73,8 @@ export class MemberChanges {
   /**
    * Given committed members that exclude this node, returns whether the node is removed for good.
    *
-   * This replica's log may hold a later membership change, which could add the node again. Such a change is
-   * ignored only if it can never commit: it is uncommitted, and its term is older than `term`.
+   * This replica's log may hold a later membership change, which could add the node again. In that case, the
+   * result is `true` only if the change can never commit: it is uncommitted, and from a term before `term`.
    */
   isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
     const { index } = this.#core.membership;
@@ -80,9 +84,11 @@ export class MemberChanges {
   }
 
   /**
-   * If the new `voters` exclude this leader, transfers leadership to one of them and returns `true`. The new
-   * leader then makes the change, because only it can tell whether it reaches a majority without this node.
-   * Returns `false` if no voter takes over in time, and this node makes the change itself.
+   * If the new `voters` exclude this leader, transfers leadership to one of them and returns `true`. Leaving
+   * the change to the new leader is safer: only that leader can tell whether it reaches a majority without
+   * this node.
+   *
+   * Returns `false` if this node must make the change itself, for example because no voter took over in time.
    */
   #yieldsTo(voters: readonly NodeId[], declining: ReadonlySet<NodeId> | undefined): boolean {
     const to = voters.includes(this.#deps.self)
@@ -95,7 +101,10 @@ export class MemberChanges {
     return true;
   }
 
-  /** Whether a node may be a voter. A learner must have both the log and the data of leaderless keyspaces. */
+  /**
+   * Whether a node has caught up enough to be a voter. Besides the Raft log, a learner must have received the
+   * group's data of leaderless keyspaces, which the log does not carry.
+   */
   #mayVote(node: NodeId): boolean {
     const isNew = this.#core.membership.configuration.learners.includes(node);
     return this.#core.mayVote(node) && (!isNew || this.#deps.hasLeaderlessData(node));

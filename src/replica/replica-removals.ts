@@ -35,7 +35,10 @@ export class ReplicaRemovals {
     this.#deps = deps;
   }
 
-  /** Whether one of the shards is being removed, so that it cannot have a new replica yet. */
+  /**
+   * Whether this node is still removing a replica that has any of these shards. A new replica must wait for
+   * that removal.
+   */
   overlaps({ first, end }: ShardRange): boolean {
     for (const removed of this.#inProgress.values())
       if (removed.first < end && first < removed.end) return true;
@@ -50,7 +53,8 @@ export class ReplicaRemovals {
 
   /** After a restart, deletes the data of a replica that the log store has already recorded as dropped. */
   resume(group: GroupId): void {
-    // If the group's metadata is missing, its data is gone too, so a range of just its first shard will do.
+    // Without metadata, the group's shard range is unknown. But then no data is left to delete either, so the
+    // group's first shard can stand in for the range.
     const meta = readMeta(this.#deps.engine, group);
     this.#inProgress.set(
       group,

@@ -94,9 +94,13 @@ import { ValueCache } from "./value-cache.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
 import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
-/** The fraction of the cache memory that is reserved for single values. Data blocks cannot take it over. */
+/**
+ * The fraction of the cache memory that is reserved for caching individual values rather than whole blocks.
+ */
 const VALUES_SHARE = 1 / 8;
-/** The store turns read-only if compactions lack disk space and writers are throttled this much (0 to 1). */
+/**
+ * The level of write throttling (0 to 1) at which the store turns read-only, if compactions lack disk space.
+ */
 const STUCK_STRAIN = 0.5;
 
 export type LsmEnv = Pick<Env, "fs" | "background" | "clock" | "log"> & {
@@ -211,8 +215,8 @@ class LsmEngine implements DurableEngine {
   /** The store's time in milliseconds. Values that have expired by then are hidden from every read. */
   #time = 0;
   /**
-   * The time that the caller of `advanceTime` will set once the memtable is flushed. If much data will have
-   * expired by that time, the store flushes early to free the space.
+   * The value to which `#time` can advance once the memtable is flushed. If much data would expire by then,
+   * the store flushes early to free the space.
    */
   #timeAfterFlush = 0;
 
@@ -259,8 +263,8 @@ class LsmEngine implements DurableEngine {
       table: tableOptions(options, 0),
       flushed: (sealed) => this.#flushed(sealed),
     });
-    // `tableOptions` chooses larger blocks for a large store. An embedded store (no `env.disk`) must keep the
-    // block size that its user chose, so it reports a size of 0.
+    // `tableOptions` chooses larger blocks for a large store. A store that is used as a library (it has no
+    // `env.disk`) must keep the configured block size, so pretend that such a store is empty.
     const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
     this.#compactor = new Compactor(
       { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
@@ -274,7 +278,8 @@ class LsmEngine implements DurableEngine {
         seals: () => this.#nextSeal,
         isFlushing: () => this.#flusher.sealed.length > 0,
         times: () => ({ now: this.#time, afterFlush: this.#timeAfterFlush }),
-        // The error can be ignored here: a failed flush fails the store, and the next call reports that.
+        // The error can be ignored here: a failed flush puts the store into a failed state, which the next
+        // operation on the store reports.
         flush: () => void this.flush().catch(() => {}),
         mergeLevel0: () => this.#compactor.mergeLevel0Garbage(),
       },
@@ -406,7 +411,8 @@ class LsmEngine implements DurableEngine {
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const sum = emptyEstimate();
-    // If a range tombstone covers `gte`, assume that it covers the whole range, and count no older entries.
+    // Entries below this sequence number are deleted by a range tombstone, and are not counted. A tombstone
+    // that covers `gte` is assumed to cover the whole range.
     let coveringSequence = 0;
     for (const memtable of [
       this.#memtable,

@@ -53,8 +53,8 @@ export class EncodedBatch implements WriteBatch {
   #kinds = 0;
 
   /**
-   * With `isPlain`, `put` stores neither a revision nor the collection flag, whatever its arguments say. The
-   * embedded store uses this option.
+   * With `isPlain`, `put` ignores its arguments for the revision and the collection flag. A store that is
+   * used as a library sets this option.
    */
   constructor(limits = NO_LIMITS, isPlain = false) {
     this.#limits = limits;
@@ -126,7 +126,9 @@ export class EncodedBatch implements WriteBatch {
       throw invalid(`a key has ${key.length} bytes, at most ${this.#limits.keyBytesMax} are allowed`);
   }
 
-  /** Appends an operation without its value. Throws before it changes anything. */
+  /**
+   * Appends an operation without its value. If a limit is exceeded, throws and leaves the batch unchanged.
+   */
   #operation(kind: number, key: Uint8Array, valueLength: number): GrowingBytes {
     this.#checkKey(key);
     const out = this.#bytes;

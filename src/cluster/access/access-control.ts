@@ -34,7 +34,10 @@ export interface AccessControlDependencies {
   readonly commands: readonly NamedCommand[];
   /** Whether the node refuses all requests of a client that has not authenticated. */
   readonly requiresAuth: boolean;
-  /** Whether this node joins with a token, which means that its cluster may have users. */
+  /**
+   * Whether this node joins with a token. If so, the node assumes that the cluster has users until it learns
+   * otherwise.
+   */
   readonly expectsUsers?: boolean;
   /**
    * The addresses of this node. A client counts as local if it connects from one of them, or from a loopback
@@ -147,7 +150,7 @@ export class AccessControl implements Access {
     return user !== undefined && this.permissionsOf(user).isUnlimited;
   }
 
-  /** All commands and operations that rules can name. */
+  /** All commands and operations that an ACL rule, such as `+get`, can name. */
   get known(): readonly NamedCommand[] {
     return this.#known;
   }
@@ -228,10 +231,10 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Wraps `handler` for client connections, so that it refuses unauthenticated requests. This is necessary
-   * because `authorize` assumes that a request without a user comes from another node, and allows it.
+   * Wraps `handler` for client connections, so that requests without a user are refused. Otherwise
+   * `authorize` would take them for requests from another node, and allow them.
    *
-   * Such requests still pass if they are `HARMLESS`, or if access control is off.
+   * No user is needed for `HARMLESS` requests, or while access control is off.
    */
   forClients(handler: RequestHandler): RequestHandler {
     return {
@@ -308,7 +311,7 @@ export class AccessControl implements Access {
       const listed = this.#users.find((user) => user.name === name);
       return listed?.needsPassword === true ? listed : POWERLESS;
     }
-    // A user that was deleted may do nothing on the connections that it still has.
+    // A deleted user may still have open connections, which lose all permissions.
     return userNamed(this.#users, name) ?? POWERLESS;
   }
 

@@ -32,7 +32,6 @@ export class Tree {
     return this.#root;
   }
 
-  /** The number of items. */
   get size(): number {
     return this.#root.weight;
   }
@@ -96,7 +95,7 @@ export class Tree {
     this.#setValue(this.#toRank(rank), value);
   }
 
-  /** Removes the items from `from` up to `to`, one leaf at a time. */
+  /** Removes the items with ranks in [from, to), one leaf at a time. */
   removeRange(from: number, to: number): void {
     for (let left = to - from; left > 0; ) {
       const path = this.#toRank(from);

@@ -55,8 +55,8 @@ const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 const MESSAGE_HEADER_BYTES = 20;
 const STAR = 0x2a;
 /**
- * A MULTI block continues after a command has found its data missing from memory, so that the data of all its
- * commands is fetched from the disk together. The block stops after this many misses.
+ * When a command in a MULTI block needs data from the disk (a miss), the block still runs on, to find the
+ * other missing data and fetch it all together. The block stops after this many misses.
  */
 const MULTI_MISSES_MAX = 128;
 /**
@@ -77,8 +77,8 @@ export class Execution implements Environment, ScriptCaller {
   isRead = true;
   mayBlock = false;
   /**
-   * Set if the current step may be rolled back and run again. A Lua function must then save its library's
-   * variables first, so that they can be restored.
+   * Set if the current step may be rolled back and run again. A Lua function can change the variables of its
+   * library, so the variables must then be saved before the function runs, to be restored on a rollback.
    */
   discardRisk: DiscardRisk | undefined;
   /** Set by a blocking command that has found nothing: the keys that it waits for, and its timeout. */
@@ -252,10 +252,10 @@ export class Execution implements Environment, ScriptCaller {
     const { scope } = this.#transaction;
     let { discardRisk } = this;
     if (functionName !== undefined && scope.mayMiss) {
-      // If a key is not in memory, a step is normally rolled back and run again. For a Lua function, that
-      // requires saving its library's variables first, which is expensive. So a function blocks on the disk
-      // instead. The exception is when recent reads have needed the disk (`isCold`): then the function's
-      // declared keys are fetched in advance, and its variables are saved.
+      // A step that needs data from the disk is normally rolled back and run again. To allow that, a Lua
+      // function must first save its library's variables, which is expensive. So there are two cases:
+      // - Recent reads have needed the disk (`isCold`): prefetch the declared keys, and save the variables.
+      // - Otherwise, avoid the cost of saving, and block on the disk in the rare case of a miss.
       if (scope.isCold) for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";
@@ -289,9 +289,9 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   /**
-   * Whether a read may pause and send its reply in parts. A read that has sent a part cannot start again, so
-   * it must not pause if it might still meet a locked key or a key of another group. That can happen to
-   * SORT_RO with a `*` pattern, which discovers its keys as it runs.
+   * Whether a read may pause and send its reply in parts. Once a part is sent, the read cannot be restarted.
+   * So SORT_RO with a `*` pattern may be unable to pause: it discovers its keys as it runs, and a locked key
+   * or a key of another group would force a restart.
    */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
@@ -313,8 +313,8 @@ export class Execution implements Environment, ScriptCaller {
     nesting: Nesting | undefined,
     allowsOom = false,
   ): string | undefined {
-    // `work` starts to measure CPU time only once some work has been charged to it. Charge the arguments now,
-    // so that a command with very many arguments is timed from its start.
+    // `work` starts its CPU timer only after some work has been charged. Charge the arguments now, so that a
+    // command with very many arguments is timed from its start.
     this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
@@ -337,7 +337,8 @@ export class Execution implements Environment, ScriptCaller {
     work.hold(heldBytes - work.heldBytes);
     const microseconds = Math.round((node.clock.nowMs() - startMs) * 1000);
     node.statistics.count(command.name, microseconds, error !== undefined);
-    // Count the error only within MULTI. A script may catch the error, so that the client never sees it.
+    // Errors inside a script are not counted, because the script may catch them and hide them from the
+    // client.
     if (error !== undefined && nesting === "multi") node.statistics.countError(error);
     return error;
   }
@@ -351,8 +352,8 @@ export class Execution implements Environment, ScriptCaller {
     const { execute, translate } = command;
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
-        // Check all keys first, so that a key that the script may not use fails the command before it has
-        // written anything. For a command outside of a script, `enterStep` has done this.
+        // A script may be unable to use one of the keys, for example a key of another group. Check all keys
+        // first, so that the command fails before it has written anything.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
       if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript && this.paused === undefined)
@@ -366,8 +367,9 @@ export class Execution implements Environment, ScriptCaller {
       }
       return undefined;
     } catch (error) {
-      // A lookup throws if its data is not in memory, which may leave a collection half written. Roll back
-      // now, so that the later commands of a MULTI block or script do not see that collection.
+      // A lookup that needs the disk throws, which may interrupt a command halfway through changing a
+      // collection. Roll back now, so that later commands of the MULTI block or script do not see the
+      // half-changed collection.
       if (this.#transaction.scope.misses > 0) this.#transaction.rollBack();
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
@@ -405,7 +407,8 @@ export class Execution implements Environment, ScriptCaller {
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
     const { replyBytesMax } = this.node;
-    // A query without a cursor cannot get its reply in parts, so the whole reply must fit into one response.
+    // Only a query with a cursor can get its reply in parts. Without one, the reply must fit into one
+    // response.
     const mustFit = this.#input.request.kind === "query" && this.#input.pipeline.cursor === undefined;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
@@ -416,7 +419,7 @@ export class Execution implements Environment, ScriptCaller {
       if (mustFit && nesting === undefined && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
-      // Scans do not charge the work meter, which would check the CPU time limit. So check the limit here.
+      // Other requests check the CPU time limit when they call `work.charge`. Scans do not, so check it here.
       if (request.kind === "scan") this.work.check();
     }
     if (typeof series.reply === "function") series.reply(reply);
@@ -460,8 +463,8 @@ export class Execution implements Environment, ScriptCaller {
 }
 
 /**
- * Whether the command writes or publishes. `afterWrites` is the `access` of PUBLISH, which Redis counts as a
- * write.
+ * Whether the command writes or publishes. Redis counts PUBLISH as a write; here PUBLISH is recognized by its
+ * `access`, `afterWrites`.
  */
 function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";

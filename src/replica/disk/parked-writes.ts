@@ -4,7 +4,7 @@ import { Parked, type ParkedRequest, type Wait } from "./parked.ts";
 
 interface Write extends ParkedRequest {
   readonly request: GroupWrite;
-  /** Numbers the writes of a group in the order of their arrival. */
+  /** The write's number in the order of arrival at its group. */
   readonly arrival: number;
   readonly bytes: number;
   readonly isExempt?: boolean;
@@ -14,9 +14,10 @@ interface Write extends ParkedRequest {
 type Waits = Map<number, Wait>;
 
 /**
- * Pseudo keys that order a `clear` relative to the other writes of its keyspace. A parked write of keys is
- * listed under `ANY_KEY`, which a later `clear` checks. A parked `clear` is listed under `ALL_KEYS`, which
- * later writes of keys check.
+ * Pseudo keys that keep a `clear` (which deletes a whole keyspace) in order with other writes:
+ *
+ * - A parked put, delete or the like is listed under `ANY_KEY`, so that a later `clear` waits for it.
+ * - A parked `clear` is listed under `ALL_KEYS`, so that later writes in the keyspace wait for it.
  */
 const [ANY_KEY, ALL_KEYS] = [" any", " all"];
 
@@ -86,8 +87,8 @@ export class ParkedWrites<Queued extends Write> {
 }
 
 /**
- * Returns the keys that a write uses, as strings prefixed with the keyspace. The caller chooses two pseudo
- * keys: `withKeys` is added to the keys of an ordinary write, and `ofClear` is the only key of a `clear`.
+ * Returns the keys that a write uses, as strings prefixed with the keyspace. For a `clear`, the result is
+ * just the pseudo key `ofClear`. For a write with keys, the result also includes the pseudo key `withKeys`.
  */
 function namesOf(request: GroupWrite, withKeys: string, ofClear: string): readonly string[] {
   const keys = nativeKeysOf(request).map((key) => `:${nameOfBytes(key)}`);

@@ -3,7 +3,8 @@ import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import { MISSED_RUNS_MAX, missedRunsAfter } from "./parked.ts";
 
 /**
- * Delays recurring work that cannot be rolled back, such as applying entries, until its data is in memory.
+ * Delays work until the data that it needs is in memory. This is for recurring work, such as applying
+ * entries, that cannot be rolled back when it finds data missing.
  */
 export class PrefetchingWork {
   readonly #disk: DiskReads | undefined;

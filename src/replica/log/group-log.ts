@@ -29,16 +29,17 @@ export interface EntryLocation {
 export class GroupLog implements LogReader {
   hardState: HardState = EMPTY_HARD_STATE;
   /**
-   * The index and term of the last entry that an earlier, removed replica of this group had on this node. The
-   * current replica must not vote for a candidate whose log ends before that entry.
+   * If this node once had another replica of this group, the index and term of that replica's last entry.
+   * That replica may have acknowledged the entry, so this node must not vote for a candidate whose log ends
+   * earlier.
    */
   floor: LogFloor = NO_FLOOR;
   /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
   #locations: EntryLocation[] = [];
   /**
-   * The locations before this array index are compacted. `compact` removes them from the array from time to
-   * time.
+   * The array index of the first entry in `#locations` that is not compacted. `compact` advances this index,
+   * and only occasionally shortens the array.
    */
   #head = 0;
   #compactedIndex: LogIndex = INDEX_ZERO;
@@ -135,8 +136,8 @@ export class GroupLog implements LogReader {
   }
 
   /**
-   * Repeats, at startup, a compaction that the log file records: drops the entries up to `index`. Returns
-   * `false` if the entry at `index` does not have the term `term`.
+   * At startup, replays a compaction that is recorded in the log file: drops the entries up to `index`.
+   * Returns `false` if the entry at `index` exists with a term other than `term`.
    */
   begin(index: LogIndex, term: Term): boolean {
     if (index < this.#compactedIndex) return true;

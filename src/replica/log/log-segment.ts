@@ -32,7 +32,7 @@ export interface Segment {
   readonly path: string;
   file: FileHandle;
   readonly salt: RecordSalt;
-  /** The length that the file had before its first record; 0 if it grows with each record. */
+  /** The preallocated length of the file, or 0 if the file grows with each record. */
   readonly allocatedBytes: number;
   /** The offset at which the next record will be written. */
   end: number;
@@ -107,9 +107,9 @@ export function visitRecords(reader: RecordReader, isLast: boolean, visit: () =>
 }
 
 /**
- * Whether a crash interrupted the creation of the newest segment, so that nothing in it was acknowledged. The
- * sign is an unreadable first record. But if a later record shows that the first was once synced, the segment
- * is damaged instead, and the result is `false`.
+ * Whether a crash interrupted the creation of the newest segment, so that nothing in it was acknowledged.
+ * That is the case if the first record is unreadable, and no later record proves that the segment had been
+ * synced. With such proof, the unreadable record is disk damage.
  */
 export function wasInterrupted(reader: RecordReader): boolean {
   return !reader.next() && reader.findWitness(0, 0) === undefined;

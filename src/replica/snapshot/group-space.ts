@@ -19,7 +19,10 @@ export class GroupSpace {
   readonly #group: Group;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
-  /** Entries for the inactive bank. Exists from the first entry of a snapshot until that bank is cleared. */
+  /**
+   * Collects the entries of a received snapshot for the inactive bank. The first `add` creates the batch, and
+   * `clearInactive` discards it.
+   */
   #batch: WriteBatch | undefined;
 
   constructor(group: Group, engine: Engine, keys: EngineKeys) {
@@ -50,8 +53,8 @@ export class GroupSpace {
   }
 
   /**
-   * Deletes what a failed or completed snapshot transfer has left in the inactive bank. This is expensive,
-   * because looking for such keys sorts the memtable.
+   * Deletes all keys in the inactive bank: a partly received snapshot, or the data that a snapshot has
+   * replaced. This is expensive, because looking for the keys sorts the memtable.
    */
   clearInactive(): void {
     // Discard the batch, which may hold entries from a damaged part of a snapshot.
@@ -97,7 +100,7 @@ export class GroupSpace {
     batch.clear();
   }
 
-  /** Whether the engine is behind or full and should get no more data now. */
+  /** Whether the engine should get no more data now, because it has stalled writes or is read-only. */
   get isFull(): boolean {
     return this.#engine.pressure === "stop" || this.isReadOnly;
   }

@@ -24,7 +24,7 @@ export class SnapshotInstaller {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
   readonly #exchange: SnapshotExchange;
-  /** The received snapshot, until the core has decided about it. */
+  /** The received snapshot, until the Raft core has decided whether to install it. */
   #arrived: WholeSnapshot | undefined;
   /**
    * The installation in progress. `output` is the work that the Raft core returned along with the snapshot.
@@ -43,9 +43,9 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Whether a snapshot has arrived that does not include `shard`, because the group has split. If so, the
-   * replica must stop serving the shard at once. It cannot wait for `begin`, because the Raft core has
-   * already switched to the snapshot's members.
+   * Whether a received snapshot shows that `shard` has been split off from this group. The replica must then
+   * stop serving the shard even before installing the snapshot, because the Raft core already uses the
+   * snapshot's members, which may not be the shard's members.
    */
   excludes(shard: ShardId): boolean {
     return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;
@@ -64,7 +64,10 @@ export class SnapshotInstaller {
     this.#core.snapshotReceived({ from: whole.from, term: whole.leaderTerm, index, lastTerm, membership });
   }
 
-  /** Switches to the received snapshot. Calls `done` once it is durable; the caller then calls `end`. */
+  /**
+   * Switches to the received snapshot. Calls `done` once the snapshot is durable; the caller must then call
+   * `end`.
+   */
   begin(output: Output, state: AppliedState, done: () => void): void {
     const deps = this.#deps;
     const { head } = this.#arrived!;

@@ -32,8 +32,8 @@ import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
- * A group's first revision. Revisions exist from feature level 3 on; a key that was written before that
- * reports this revision.
+ * A group's first revision. Keys that were written before feature level 3 have no stored revision, and report
+ * this value.
  */
 export const FIRST_REVISION = 1;
 /**
@@ -42,9 +42,9 @@ export const FIRST_REVISION = 1;
  */
 const SINGLE_DELETES_MAX = 128;
 /**
- * An edit of a cached page does not enter the memtable, but its length plus this many bytes is still counted
- * toward the memtable's size. So even tiny edits lead to a flush, which bounds the log that a restart must
- * replay.
+ * Page edits stay in a cache and bypass the memtable. A stream of edits would thus never cause a flush, and a
+ * restart would have to replay an ever longer log. So each edit counts toward the memtable's size anyway,
+ * with its length plus this many bytes.
  */
 const ABSORBED_BYTES = 128;
 
@@ -56,9 +56,9 @@ export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The keyspace shards that may have collections or expiring keys. A write that overwrites a key there must
-   * read the old value, to delete the value's pages and to remove the key from the expiry index. In other
-   * keyspace shards, a write skips that read.
+   * The keyspace shards that may have collections or expiring keys. Overwriting a key in one of these
+   * requires reading the old value first, to delete its pages and its entry in the expiry index. Elsewhere,
+   * that read is skipped.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;
@@ -70,7 +70,10 @@ export class GroupData {
   readonly #edited = new Map<string, EditedEntry>();
   /** The cached result of `importKind`, or `undefined` if it must be read again. */
   #importKind: ImportKind | undefined;
-  /** The revision of the last applied write. It is 0 until the group applies a record of feature level 3. */
+  /**
+   * The revision of the last applied write. It is 0 while the group uses the log format of earlier versions
+   * (below feature level 3), which has no revisions.
+   */
   revision = 0;
   /** The latest deadline that any key or field was ever given, or 0 if there was none. */
   latestDeadlineMs = 0;
@@ -88,8 +91,8 @@ export class GroupData {
   onMiss: { missed(): Error } | undefined;
 
   /**
-   * `replicaId` must be unique among all replicas, past and present, of these shards. It is part of each
-   * WATCH token, so that a replica recognizes the tokens that it has not issued.
+   * `replicaId` goes into every WATCH token, so that a replica can tell its own tokens from those of other
+   * replicas. No other replica of these shards, past or present, may have the same id.
    */
   constructor(shards: ShardRange, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
     this.#shards = shards;
@@ -98,8 +101,8 @@ export class GroupData {
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
-    // At revision 0, a group writes an old log format that cannot say which shard a write is for. So a group
-    // of several shards starts at revision 1.
+    // Revision 0 means that the group still writes the log format of earlier versions. That format cannot say
+    // which shard a write is for, so a group of several shards must start at revision 1.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
 
@@ -120,8 +123,8 @@ export class GroupData {
   }
 
   /**
-   * Whether `flotilla import --follow` is writing to the group, and whether other clients may write too. The
-   * import stores the same marker key in every shard, so reading the first shard's is enough.
+   * Whether `flotilla import --follow` is writing to the group, and if so, whether other clients may write
+   * too. The import records this in a marker key in every shard, so reading one shard is enough.
    */
   get importKind(): ImportKind {
     this.#importKind ??= importKindOf(importMarkOf(this, this.#shards.first));
@@ -172,7 +175,10 @@ export class GroupData {
     this.#buffer.commit();
   }
 
-  /** The key under which the engine stores `key`. Borrowed until any group builds another engine key. */
+  /**
+   * The key under which the engine stores `key`. All groups share one buffer for engine keys, so the result
+   * is valid only until the next key is built.
+   */
   engineKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
     return this.#keys.of(shard, keyspace, key);
   }
@@ -240,7 +246,9 @@ export class GroupData {
 
   /**
    * Reads from the engine. If the data is not in memory and `onMiss` is set, this throws, and the command
-   * runs again once the data is loaded. A read with a `snapshot` is partly done and cannot run again, so it
+   * runs again once the data is loaded.
+   *
+   * A `snapshot` belongs to a long read that is already partly done. That read cannot start again, so it
    * blocks on the disk instead.
    */
   #lookUp(engineKey: Uint8Array, snapshot: Snapshot | undefined): StoredEntry | undefined {
@@ -293,7 +301,11 @@ export class GroupData {
     });
   }
 
-  /** Reads one page of a scan. Returns `undefined` if it meets a deadline for which `isOverdue` is true. */
+  /**
+   * Reads one page of a scan. `isOverdue` says whether a key has expired by the clock but not yet by log
+   * time. If the scan meets such a key, the result is `undefined`, and the caller must retry after log time
+   * has advanced.
+   */
   scan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -309,12 +321,18 @@ export class GroupData {
     return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace, section));
   }
 
-  /** A random engine key at which to start sampling. It need not exist. `undefined` means the start. */
+  /**
+   * Returns a random engine key at which to start sampling; the key need not exist. Returns `undefined` if
+   * sampling should start at the beginning of the keyspace.
+   */
   randomKey(shard: ShardId, keyspace: KeyspaceId | undefined, random: Random): Uint8Array | undefined {
     return this.#buffer.reader().randomKey(...this.#keys.keyspaceSpan(shard, keyspace), random);
   }
 
-  /** Iterates over one section (`SECTIONS`) of a keyspace, from its start or after the engine key `after`. */
+  /**
+   * Iterates over one section of a keyspace: its values, its pages or its expiry index. If the engine key
+   * `after` is given, the iteration starts after it.
+   */
   iterateSection(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -334,14 +352,17 @@ export class GroupData {
   }
 
   /**
-   * Returns when a key was last read or written, for eviction. The time is expressed as a revision of the
-   * group. `written` is the revision of the key's last write.
+   * Returns the group's revision at the last read or write of a key. Eviction uses revisions as its clock.
+   * `written` is the revision of the key's last write.
    */
   lastUse(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, written: number): number {
     return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
 
-  /** Sorts up to `entriesMax` new entries of each memtable for a scan. Returns whether all are sorted. */
+  /**
+   * Sorts up to `entriesMax` new entries of each memtable, ahead of a scan. Returns whether the memtables are
+   * now fully sorted.
+   */
   prepareScan(entriesMax: number): boolean {
     return this.#buffer.reader().prepareScan(entriesMax);
   }
@@ -402,8 +423,8 @@ export class GroupData {
   }
 
   /**
-   * Writes each edited value to the engine, once for all of its edits. Also evicts resident pages if there
-   * are too many.
+   * Writes the values in `#edited` to the engine, so that many edits of one value cost one write. Also
+   * shrinks the cache of edited pages if it is too large.
    */
   flushEdits(): void {
     this.#buffer.residentPages.trim();
@@ -419,8 +440,8 @@ export class GroupData {
   }
 
   /**
-   * Deletes every key of the keyspaces from `first` to `last`. The keys need not be marked as changed for
-   * WATCH, because EXEC treats a watched key that has disappeared as changed.
+   * Deletes every key of the keyspaces from `first` to `last`. WATCH needs no notice of each key, because
+   * EXEC fails anyway if a watched key has disappeared.
    */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
@@ -502,7 +523,7 @@ export class GroupData {
     }
   }
 
-  /** Loads a page from the engine into the resident pages. */
+  /** Loads a page from the engine into the cache of edited pages. */
   #load({ shard, keyspace, id, page }: Extract<PageMutation, { kind: "editPage" }>): EditedEntry {
     const value = this.getPage(shard, keyspace, id, page);
     const engineKey = this.#keys.ofPage(shard, keyspace, id, page);
@@ -556,7 +577,8 @@ export class GroupData {
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
     const deadline = firstDeadlineOfKey(keyDeadline, fields);
-    // At revision 0 (below feature level 3), there is no expiry index: the engine expires values by itself.
+    // Revision 0 means that the group still uses the format of earlier versions, which has no expiry index.
+    // The engine then expires values by itself.
     if (indexed === deadline || this.revision === 0) return;
     this.withDependents.add(keyspaceShardOf(mutation.shard, mutation.keyspace));
     this.expiry.update(mutation, indexed, deadline);

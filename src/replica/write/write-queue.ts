@@ -48,24 +48,28 @@ interface QueuedWrite extends WaitingWrite {
   readonly home: ShardId;
   request: GroupWrite;
   /**
-   * The write's session and sequence number. They are copied from `request.stamp`, because `ForwardingQueue`
-   * clears that field right after sending the request.
+   * The write's session and sequence number. This is a copy of `request.stamp`, because the sender
+   * (`ForwardingQueue`) clears the original right after sending the request.
    */
   readonly stamp: SessionStamp;
   readonly bytes: number;
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
   readonly arrival: number;
   missedRuns: number;
-  /** Whether the write may run even while writes are throttled. It is computed when first needed. */
+  /**
+   * Whether the write may run even while writes are throttled, or `undefined` if that is not computed yet.
+   */
   isUrgent: boolean | undefined;
 }
 
 /**
  * An idle leader logs an empty entry when log time has fallen this far behind its clock.
  *
- * `EXPIRY_LAG_MS` applies if the group has keys with deadlines, because a stale read may return an expired
- * key until log time passes the deadline. Otherwise the longer `IDLE_LAG_MS` applies. Even that lag needs a
- * limit, because the engine is shared, and a lagging group keeps it from dropping other groups' expired keys.
+ * `EXPIRY_LAG_MS` applies if the group has keys with deadlines: a stale read may return an expired key until
+ * log time passes the deadline.
+ *
+ * `IDLE_LAG_MS` applies to other groups. Their log time matters too: all groups share the engine, which drops
+ * expired keys only up to the log time of the group that lags most.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -106,9 +110,9 @@ export class WriteQueue {
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
   /**
-   * How many writes at the front of `#queue` are already in the entry that is being built. A write that skips
-   * the queue must be inserted after them. Writes can arrive during the build: for example, LPUSH wakes a
-   * client in BLPOP, which queues its pop.
+   * How many writes at the front of `#queue` are already in the entry that is being built. If a write arrives
+   * during the build and jumps the queue, it must be inserted after these. Writes do arrive then: for
+   * example, LPUSH wakes a client in BLPOP, which queues its pop.
    */
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
@@ -119,8 +123,8 @@ export class WriteQueue {
   /** The term in which this node leads, or `undefined` if it does not lead. `#followTerm` updates it. */
   #term: Term | undefined;
   /**
-   * No write executes until the entry at this index, such as a new leader's `noop`, is applied. The overlay
-   * lacks the effects of the entries up to here, so a write that ran earlier could read outdated data.
+   * No write executes until the entry at this index, such as a new leader's `noop`, is applied. The effects
+   * of the entries up to this index are not in the overlay, so writes cannot see them any sooner.
    */
   #barrier: LogIndex = INDEX_ZERO;
   /** The index of this term's last entry that deletes expired keys. */
@@ -157,8 +161,9 @@ export class WriteQueue {
   }
 
   /**
-   * Lets `#clock` see the current log time. Call it about once a second, also on followers. If log time is
-   * ahead of this node's wall clock, `#clock` must already be tracking it when this node becomes the leader.
+   * Call this about once a second, also on followers. If log time is ahead of the wall clock, `#clock`
+   * advances from the moment at which it first sees that log time. So `#clock` must see it before this node
+   * becomes the leader.
    */
   followLogTime(): void {
     this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
@@ -207,7 +212,10 @@ export class WriteQueue {
     return this.#locked?.count ?? 0;
   }
 
-  /** Reads keys that the coordinator has locked. Returns `undefined` if the request must be queued. */
+  /**
+   * Serves the coordinator's request at once, if it only reads under locks that the coordinator already
+   * holds. Returns `undefined` if the request must be queued, because it takes new locks or needs the disk.
+   */
   readLocked(request: LockKeys): ClientResponse | undefined {
     this.#followTerm();
     return this.#deps.executor!.readLocked(request, this.#state.logTimeMs);
@@ -235,8 +243,8 @@ export class WriteQueue {
       missedRuns: 0,
       isUrgent: undefined,
     };
-    // `openSession` skips the queue. Its sender holds back writes until the session is open, so those writes
-    // would otherwise wait twice: for `openSession` to pass the queue, and then to pass it themselves.
+    // `openSession` jumps the queue, because its sender holds back writes until the session is open.
+    // Otherwise those writes would wait for the length of the queue twice.
     if (request.kind === "openSession") this.#queue.splice(this.#executed, 0, write);
     else this.#queue.push(write);
   }
@@ -328,9 +336,10 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes an entry with one command, or an empty entry if only the header matters. A `Uint8Array` is an
-   * encoded command of the system group. Returns the entry's index, or `undefined` if this node is not the
-   * leader or is transferring leadership.
+   * Proposes `command` in an entry of its own. A `Uint8Array` is an encoded command of the system group.
+   * Without a command, the entry carries only its header, for example to advance log time.
+   *
+   * Returns the entry's index, or `undefined` if this node is not the leader or is transferring leadership.
    */
   proposeAlone(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     if (!this.#core.acceptsProposals) return undefined;
@@ -373,8 +382,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the log commands of the next entry to apply, if this node proposed that entry. The caller then
-   * need not decode the entry.
+   * Returns the log commands of the next entry to apply, if this node proposed that entry and so still has
+   * them in memory. This saves decoding the entry.
    */
   commandsOf(index: LogIndex, term: Term): readonly LogCommand[] | undefined {
     const next = this.#proposals.first;
@@ -398,8 +407,8 @@ export class WriteQueue {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
-    // When a parked write times out, the writes that wait behind it fail too. Otherwise a client's later
-    // write of the same key could run before the client's retry of the failed write.
+    // `takeOlder` also returns the younger writes that are parked behind a timed-out write. These must fail
+    // too, or a client's second write of a key could run before the retry of its first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     let count = 0;
@@ -479,8 +488,8 @@ export class WriteQueue {
     if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
     else if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
-      // Store a copy without the response. The original keeps the response `LOCKED`, and stays in the queue
-      // until this entry is built.
+      // Store a copy with no response, so that the write can run again later. The original must keep its
+      // response `LOCKED` until the current log entry is built.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
   }
@@ -497,8 +506,8 @@ export class WriteQueue {
   }
 
   /**
-   * Puts the writes that wait for locks back into the queue at `position`, ahead of the later requests.
-   * Otherwise one of those requests could lock the same keys again, and the writes might never run.
+   * Puts the writes that wait for locks back into the queue at `position`. At the end of the queue they could
+   * starve, because the requests ahead of them could lock the same keys again.
    */
   #resumeLocked(position: number): void {
     const writes = this.#locked?.resume() ?? [];

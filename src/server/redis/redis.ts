@@ -113,8 +113,8 @@ export class RedisServer implements RedisConnectionServer {
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
   /**
-   * The cached result of `trafficPerSecond`: `rates` was computed at `atMs`, when the byte counters were
-   * `traffic`.
+   * The cached result of `trafficPerSecond` (`rates`), with the time (`atMs`) and the byte counters
+   * (`traffic`) from which it was computed.
    */
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
@@ -136,9 +136,9 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
-      // If the script is part of a MULTI block, compiling it counts toward the block's CPU time limit, so
-      // raise that limit a little. A compile error may just mean that the limit was reached. In that case,
-      // `work.check` throws and aborts the block.
+      // Compiling a script in a MULTI block counts toward the block's CPU time limit, so raise the limit a
+      // little. Exceeding the limit looks like a compile error, so after an error `work.check` tests the
+      // limit, and throws if it was exceeded.
       work.allow(QUEUED_SCRIPT_CPU_MS);
       const error = compiler.check(script);
       if (error !== undefined) work.check();

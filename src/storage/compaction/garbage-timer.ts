@@ -14,7 +14,9 @@ import { IDLE_SHARE } from "./compaction-policy.ts";
 import { type LevelLimits, levelTargets } from "./level-targets.ts";
 
 export interface GarbageLimits {
-  /** Milliseconds from a deletion to the check whether a flush or a merge of level 0 would free its space. */
+  /**
+   * The time from a deletion until the store checks whether a flush or a merge of level 0 would free space.
+   */
   readonly garbageDelayMs: number;
   /** The minimum amount of garbage that justifies a flush. */
   readonly garbageBytesMin: number;
@@ -120,9 +122,9 @@ export class GarbageTimer {
   }
 
   /**
-   * Estimates the bytes in tables that would expire if the memtable were flushed. A flush can have that
-   * effect because it advances the store's time, from `now` to `afterFlush`. A table counts only if its last
-   * expiry time lies between the two.
+   * Estimates the bytes in tables that would expire if the memtable were flushed. A flush lets the store's
+   * time advance from `now` to `afterFlush`, so count the tables whose last expiry time lies in that
+   * interval.
    */
   #expiredAfterFlush(): number {
     const { now, afterFlush } = this.#host.times();

@@ -14,9 +14,10 @@ import { sortedNodes } from "./node-sort.ts";
 const HEIGHT_MAX = 12;
 /**
  * Node 0 is the head of the list. No link points to the head, so a link with the value 0 marks the end of a
- * level. The head's links above level 0 occupy `#towers` up to `FIRST_TOWER`.
+ * level.
  */
 const HEAD = 0;
+/** The first free index in `#towers`. The indexes before it hold the head's links above level 0. */
 const FIRST_TOWER = HEIGHT_MAX - 1;
 /** If the number of new nodes exceeds this fraction of the linked nodes, the whole list is rebuilt. */
 const REBUILD_FROM = 1 / 4;
@@ -33,8 +34,8 @@ export class SkipList implements NodeOrder {
   #towersUsed = FIRST_TOWER;
   #height = 1;
   /**
-   * The number of nodes in the skip list. These are the memtable's oldest nodes; newer ones wait for
-   * `update`.
+   * The number of nodes that are linked into the skip list. Nodes that the memtable has added since the last
+   * `update` are not linked yet.
    */
   #linked = 0;
   readonly #samples = new NodeSamples();
@@ -119,7 +120,7 @@ export class SkipList implements NodeOrder {
     else this.#towers[nodes[node + TOWER]! + level - 1] = next;
   }
 
-  /** The last node that sorts before (`key[start, end)`, `sequence`). */
+  /** Returns the last node that sorts before the entry with the key `key[start, end)` and this `sequence`. */
   #lastBefore(key: Uint8Array, start: number, end: number, sequence: number): number {
     let at = this.#samples.before(key, start, end);
     if (at !== HEAD) {
@@ -130,8 +131,8 @@ export class SkipList implements NodeOrder {
       }
       at = HEAD;
     }
-    // The last node found to be past the key. If a lower level reaches that node again, no comparison is
-    // needed.
+    // `known` is the last node that was found to sort after the key. If the search meets that node again on a
+    // lower level, it can skip the comparison.
     let known = 0;
     for (let level = this.#height - 1; level >= 0; level--) {
       for (;;) {

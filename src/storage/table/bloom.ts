@@ -73,7 +73,7 @@ export function bloomMayContain(
   return true;
 }
 
-/** The line of a key: the hash as a fraction of 2^32, times `lines`. */
+/** Chooses the filter's 64-byte line for a key, by scaling the 32-bit hash to the range [0, lines). */
 function lineOf(hash: number, lines: number): number {
   return ((hash * lines) / 0x1_0000_0000) | 0;
 }

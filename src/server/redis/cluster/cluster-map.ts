@@ -56,7 +56,8 @@ export class ClusterMap implements ReplySink {
   }
 
   /**
-   * Returns the map from a database's keys to their Raft groups. It is the same object until a group splits.
+   * Returns the map from a database's keys to their Raft groups. The same `GroupMap` object is returned until
+   * a group splits.
    */
   groupsOf(database: Keyspace | undefined): GroupMap {
     if (database?.colocated) return ONE_GROUP;

@@ -14,8 +14,8 @@ import { isLocalInMulti, type QueuedCommands } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 
 /**
- * The commands that a RESP2 client may send while it has subscriptions. It would mistake the reply to any
- * other command for a published message.
+ * The commands that a RESP2 client may send while it has subscriptions. The client would mistake the reply to
+ * any other command for a published message.
  */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 
@@ -68,7 +68,8 @@ export class Admission {
   }
 
   /**
-   * The reason to close the connection if its user has lost the permission for a subscription, as in Redis.
+   * Returns the reason to close the connection, if its user has lost access to a subscribed channel. Redis
+   * closes such connections too.
    */
   authorizeSubscriptions(): string | undefined {
     const client = this.#client;

@@ -17,7 +17,10 @@ const SETS_STATE =
 /** Matches the error replies after which another attempt may succeed. */
 const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|ERR the command ran for more than) /;
 
-/** Whether a command such as AUTH or SELECT must wait for a starting node to load users or databases. */
+/**
+ * Whether a command such as AUTH or SELECT must wait because this node is still loading its users or
+ * databases.
+ */
 export function awaitsStart(
   { access, isLoading }: ServerContext,
   container: Command,
@@ -49,9 +52,9 @@ export function guardState(
     context.quit();
     return;
   }
-  // A WATCH has failed, so make the next EXEC fail too: EXEC treats a key with the token `undefined` as
-  // changed. Closing the connection would not be safe, because the client could reconnect and send the rest
-  // of its transaction without WATCH.
+  // WATCH has failed, so the next EXEC must fail too. Watching the keys with the token `undefined` ensures
+  // that, because such keys count as changed. Closing the connection would be unsafe: the client could
+  // reconnect and send the rest of its transaction without WATCH.
   const { database, watched } = context;
   for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

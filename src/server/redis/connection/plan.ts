@@ -71,23 +71,24 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.translate === undefined)
     return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
-  // TYPE and MEMORY USAGE have a translation, but it handles only strings. So they run as steps.
+  // TYPE and MEMORY USAGE can be translated into the binary protocol only for string values, so they run as
+  // steps.
   if (command.execute !== undefined) return "step";
   // A read without keys, such as SCAN or KEYS, sends a separate request for each page of its result.
   if (command.row.keys === undefined && !command.isWrite) return "parts";
-  // A write without keys, such as FLUSHDB, affects all groups. `groupOfKeys` takes an empty list to mean
-  // that.
+  // A write without keys, such as FLUSHDB, affects all groups. For `groupOfKeys`, an empty list stands for
+  // all groups.
   const used = command.row.keys === undefined ? [] : keys;
   if (used !== undefined && groups.groupOfKeys(used) === SEVERAL_GROUPS)
     return planAcrossGroups(pending, connection);
   if (command.row.keys === undefined) return "step";
-  // A client has asked for `keymiss` events, which only steps report.
+  // A client has subscribed to `keymiss` events (reads of missing keys), which only a step can report.
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
   if (command.row.touchesKeys) return "step";
-  // With CLIENT TRACKING, run writes as steps. The option NOLOOP must recognize the client's own writes,
-  // which is possible only from a step's result. Large writes are excluded, because they might not fit into a
-  // call.
+  // With CLIENT TRACKING, run writes as steps. The option NOLOOP suppresses invalidations for the client's
+  // own writes, and only a step's result identifies those writes. A large write is left out, because it might
+  // not fit into a call.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= PIPELINE_BYTES_MAX)
     return "step";
   // What remains are commands such as GET and SET. As a request of the binary protocol, a single SET takes an
@@ -108,7 +109,10 @@ export function hasCoordinator(connection: Pick<Connection, "database" | "server
   return sendsPipelines(connection) && connection.server.features.isActive("coordinator");
 }
 
-/** Whether a step may use keys of several groups. A script or MULTI block without keys may use any group. */
+/**
+ * Whether a step may use keys of several groups. A script or MULTI block that names no keys is assumed to use
+ * all groups.
+ */
 function spansGroups(
   { command, keys, homeKey }: Admitted,
   connection: Connection,
@@ -123,9 +127,9 @@ function spansGroups(
 }
 
 /**
- * Plans a command such as MGET or MSET whose keys span groups. The command stays atomic where possible. It is
- * sent as separate requests (`parts`) if the client expects no atomicity, as with Redis Cluster redirects or
- * stale reads.
+ * Plans a command such as MGET or MSET whose keys span groups. The command stays atomic where possible. A
+ * client that uses Redis Cluster redirects or stale reads expects no atomicity, so its command is sent as
+ * separate requests (`parts`).
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";

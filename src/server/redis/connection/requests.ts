@@ -56,7 +56,8 @@ export function callOf(
     cursor: isReadOnly && !isDivisibleRead && !isCoordinated ? cursor : undefined,
     bytes,
   };
-  // Reads across groups, blocking reads and reads under WATCH need the leader, even after READONLY.
+  // Reads across groups, blocking reads and reads under WATCH must run on the leader. They ask for `lease`,
+  // because READONLY turns only `linearizable` reads into stale reads.
   const needsLeader =
     isCoordinated || blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
   const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
@@ -95,8 +96,8 @@ export function replyIn(response: ClientResponse): Uint8Array | string {
 }
 
 /**
- * Whether a reply is a RESP error, `-...\r\n`. A WATCH token may also begin with "-", but does not end with a
- * line feed.
+ * Whether a reply is a RESP error, `-...\r\n`. The last byte is checked too, because a reply may also be
+ * a WATCH token that begins with "-".
  */
 export function isError(reply: Uint8Array): boolean {
   return reply[0] === 0x2d && reply.at(-1) === 0x0a;

@@ -30,13 +30,11 @@ export class FunctionCache {
   #isReading = false;
   /** Why the last read of the libraries failed. */
   #failure: string | undefined;
-  /**
-   * The commands that wait for the libraries to be read, each with the function that resumes its connection.
-   */
+  /** Maps each command that waits for the libraries to the callback that resumes the command's connection. */
   readonly #waiting = new Map<Arguments, () => void>();
   /**
-   * The commands for which the libraries were read after they arrived. These commands may use the cache even
-   * if the read was so slow that its lease has already expired.
+   * The commands that have already waited for a read of the libraries. They may use the cache even without a
+   * lease. Otherwise, if reads took longer than a lease, these commands would wait forever.
    */
   readonly #served = new WeakSet<Arguments>();
 
@@ -73,7 +71,8 @@ export class FunctionCache {
   }
 
   /**
-   * Ends the lease, because the libraries are changing. A read in flight may be stale, so it grants no lease.
+   * Ends the lease, because the libraries are changing. A read that is in flight may return the old
+   * libraries, so counting the revocation keeps that read from renewing the lease.
    */
   revoke(): ClientResponse {
     this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
