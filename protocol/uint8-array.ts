@@ -1,6 +1,6 @@
 /**
- * `bytes` as a plain `Uint8Array`. Sockets deliver Buffers, and `Buffer.slice` does not copy: code that
- * slices a key to keep it would keep the whole buffer in memory.
+ * Returns `bytes` as a plain `Uint8Array`, whose `slice` makes a copy. Sockets deliver Buffers, whose `slice`
+ * makes only a view. A key that was stored as such a view would keep the whole buffer in memory.
  */
 export function asUint8Array(bytes: Uint8Array): Uint8Array {
   return bytes.constructor === Uint8Array
@@ -30,8 +30,8 @@ export function partOf(buffer: Uint8Array, from: number, to: number): Uint8Array
 }
 
 /**
- * Returns a result of `partOf` in a form that is cheap to store. A view keeps its whole buffer in memory, so
- * a view of a much larger buffer is copied.
+ * Prepares a result of `partOf` for being stored. If `part` is a view of a much larger buffer, returns a
+ * copy, because the view would keep that whole buffer in memory.
  */
 export function ownedPart(part: Uint8Array): Uint8Array {
   const isOwned = part.length <= COPIED_BYTES_MAX || part.length * 2 > part.buffer.byteLength;

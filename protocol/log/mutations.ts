@@ -92,7 +92,8 @@ const KINDS: readonly Mutation["kind"][] = [
   "copyPages",
 ];
 /**
- * To save space, the log stores these events as their index plus one, and others as 0 followed by the name.
+ * The most common names of keyspace events. To save space, the log stores such a name as its index here plus
+ * one. Any other name is stored as 0, followed by the text.
  */
 const FREQUENT_EVENTS: readonly string[] = ["set", "del", "expire", "incrby", "", "expired"];
 

@@ -19,17 +19,18 @@ import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /**
- * The coordinator stores a commit record for each batch until all participants have applied the batch. No
- * batch starts while these records exceed this size, because they must fit into the 64 MiB header of a
- * snapshot. A single unavailable group never causes that: at most two records wait for it, and two records
- * stay below this size.
+ * The size limit of all stored commit records, which must fit into the 64 MiB header of a snapshot. A batch's
+ * record is stored until all participants have applied the batch. Above the limit, no new batch starts.
+ *
+ * One unavailable group cannot stop the coordinator in this way: at most two records wait for that group,
+ * which is too little to reach the limit.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
 /**
- * A batch normally requests its locks while the previous batch still holds its own, so a popular key may
- * never be unlocked. After a batch that took longer than this, the next batch waits until the locks are
- * released. That gives waiting commands such as BLPOP a chance to run.
+ * Batches normally overlap: the next batch requests its locks before the previous batch has released any. A
+ * popular key could thus stay locked forever, and starve commands such as BLPOP. So after a batch that took
+ * longer than this, the next batch waits until the locks are released.
  */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
@@ -130,12 +131,12 @@ export class Generation {
     const { generation } = this.#machine.commits;
     const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
-    // Send an abort with the new generation's number to all shards. It releases the locks of batches that
-    // were never committed, and makes the shards refuse earlier coordinators.
+    // Send every shard an abort that carries the new generation's number. The shard then releases the locks
+    // of uncommitted batches, and refuses earlier generations.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
-    // `mayOverlap` lets the next batch start before the participants have acknowledged the previous batch. A
-    // participant can then log the old commit and the new locks in one entry. Only requests that are already
-    // queued start early. Later requests wait for the acknowledgements, and so form a larger batch.
+    // With `mayOverlap`, requests that are already queued start as the next batch before the participants
+    // have acknowledged the previous batch. That saves each participant a log entry, because one entry can
+    // hold both the old commit and the new locks.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -183,9 +184,9 @@ export class Generation {
       mutations: encodeMutations(scratch, runs.mutations),
       isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
-    // Remember which clients this batch has blocked, as in BLPOP. Skip that if this generation has ended:
-    // `add` also discards the clients of all uncommitted batches, and the next generation may be committing
-    // one.
+    // Remember the clients that block in this batch, for example in BLPOP. A generation that has ended must
+    // not call `add`, which could discard the blocked clients of a batch that the next generation is
+    // committing.
     if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
@@ -200,9 +201,9 @@ export class Generation {
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
-    // Hand the batch's commit record to the finisher, which sends it to the participants. The record is
-    // missing only if this replica has meanwhile installed a snapshot from a new leader, which then finishes
-    // the batch.
+    // Hand the batch's commit record to the finisher, which sends the record to the participants. If the
+    // record is missing, a snapshot from a new leader has replaced this replica's state, and that leader
+    // finishes the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {
@@ -213,9 +214,9 @@ export class Generation {
   }
 
   /**
-   * Writes commands to the log of the coordinator's group, and waits until they are applied. After an error,
-   * the commands may or may not be committed. So this generation ends, and the next one finds out from the
-   * log.
+   * Writes commands to the log of the coordinator's group, and waits until they are applied. An error leaves
+   * it unknown whether the commands were committed, so an error ends this generation. The next generation
+   * reads the outcome from the log.
    */
   async #log(
     commands: readonly BatchCommand[],

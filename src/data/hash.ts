@@ -27,8 +27,8 @@ export const FIELDS_EXPIRED = "hexpired";
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
 /**
- * One HSCAN returns all of a hash with field deadlines if the hash has at most this many bytes. Redis does
- * the same for small hashes, and programs rely on it.
+ * If a hash with field deadlines has at most this many bytes, a single HSCAN returns all its fields. Redis
+ * does the same for small hashes, and programs rely on that.
  */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
 /**

@@ -33,8 +33,9 @@ export interface ScanRange {
 }
 
 /**
- * Selects `count` items for one HSCAN, SSCAN or ZSCAN, starting at the hash `cursor`. Items with equal hashes
- * are never separated, so there may be more. Only the first `size` items of the tree are scanned.
+ * Selects about `count` items for one HSCAN, SSCAN or ZSCAN, starting at the hash `cursor`. The cursor cannot
+ * point between items with equal hashes, so those are selected together, even beyond `count`. `size` is the
+ * number of hashed keys, which come first in the tree.
  */
 export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanRange {
   const from = rankOfHash(tree, cursor);
@@ -45,8 +46,9 @@ export function scanHashed(tree: Tree, size: number, cursor: number, count: numb
 }
 
 /**
- * Selects the items for one HSCAN or SSCAN of a collection that is not sorted by hash: those with the `count`
- * lowest hashes from `cursor` on. `hashes[i]` is the hash of item i.
+ * Selects the items for one HSCAN or SSCAN of a collection that is not sorted by hash. `hashes[i]` is the
+ * hash of item i. Of the items whose hash is at least `cursor`, the `count` with the lowest hashes are
+ * selected.
  */
 export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanRange {
   const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);

@@ -147,9 +147,9 @@ export class Services {
         const { host } = this.components!;
         for (const shard of host.ledShards(includesIdle ? host.replicas : host.active)) {
           const replica = host.replicaOf(shard)!;
-          // Do not announce this node as the leader of a group that is about to split. The split-off shards
-          // will elect their own leader, possibly in a lower term. Gossip keeps the leader with the highest
-          // term for each shard, so it would keep naming this node.
+          // Do not announce this node as the leader of a group that is about to split. The new group may
+          // elect another leader in a lower term. Gossip prefers the higher term, and so would keep naming
+          // this node as the leader of the shards that have moved.
           if (!replica.splits.pending?.isInLog) note(shard, replica.term);
         }
       },

@@ -65,9 +65,9 @@ export class Election {
   /** Set while this node is a candidate or pre-candidate. */
   #ballot: Ballot | undefined;
   /**
-   * The last pre-vote request that this node ignored because the leader seemed alive. The sender may simply
-   * have noticed the leader's death first, so the request is answered if this node's connection to the leader
-   * breaks too.
+   * The last pre-vote request that this node ignored because the leader seemed alive. Its sender may just
+   * have been the first to notice that the leader died. So if this node loses its own connection to the
+   * leader soon afterwards, it answers the request after all.
    */
   #ignoredPreVote: { readonly request: VoteRequest; ticks: number } | undefined;
 
@@ -141,8 +141,8 @@ export class Election {
   /** A message of this term's leader arrived. */
   onLeaderHeard(leader: NodeId): void {
     if (this.#role === "leader") broken(`raft: ${leader} and ${this.#id} both lead term ${this.#term}`);
-    // Tell `Patience` how late this message is, but only if the leader is the same. Silence before a new
-    // leader's first message means that the old leader was lost, not that the network is slow.
+    // Record the silence before this message, so that the election timeout can grow on a slow network. Skip
+    // that for a new leader's first message: the silence came from the loss of the old leader.
     if (leader === this.#lastLeader) this.#patience.heardAfter(this.#sinceLeader);
     const isNew = leader !== this.#leader;
     this.#role = "follower";
@@ -156,9 +156,10 @@ export class Election {
   }
 
   /**
-   * Handles a broken connection to `node`. If that is the leader, it is probably dead, so the voters campaign
-   * early, one after another to avoid a split vote. With leases, this method does nothing, because every
-   * voter must wait for its full election timeout.
+   * Handles a broken connection to `node`. If `node` is the leader, it is probably dead, so this node
+   * shortens its election timeout. Each voter picks a different timeout, to avoid a split vote.
+   *
+   * With leases, nothing happens, because the voters have promised to wait for a full election timeout.
    */
   onUnreachable(node: NodeId): void {
     if (node !== this.#leader || this.#role === "leader" || this.#usesLeases) return;
@@ -211,8 +212,9 @@ export class Election {
   }
 
   /**
-   * Asks the other voters whether they would vote for this node, which raises its term only if a majority
-   * would. So a node that was partitioned can't return with a higher term and depose a working leader.
+   * Starts a pre-vote: asks the other voters whether they would vote for this node. The term is raised only
+   * after a majority has agreed. So a partitioned node cannot return with a higher term and depose a working
+   * leader.
    */
   #becomePreCandidate(): void {
     this.#timer.randomize();
@@ -233,9 +235,9 @@ export class Election {
     this.#leader = undefined;
     this.#term = nextTerm(this.#term);
     this.#votedFor = this.#id;
-    // The candidate counts its own vote before that vote is on disk. This is safe, because the vote requests
-    // are sent only after the log is synced. A sole voter wins at once, but it too commits nothing and serves
-    // no reads before that sync.
+    // Counting this node's own vote before it is on disk is safe, because the vote requests are sent only
+    // after the next sync. A sole voter needs no requests and wins at once, but commits nothing and serves no
+    // reads before that sync.
     this.#ballot = new Ballot(this.#log.membership.configuration, this.#id);
     if (this.#ballot.result === "won") this.#becomeLeader();
     else this.#requestVotes(false, transfer);
@@ -275,14 +277,15 @@ export class Election {
 
   /** Handles a vote request of this term or a later one. */
   onVoteRequest(request: VoteRequest): void {
-    // Ignore the candidate while the leader seems alive, so that a node that cannot hear the leader does not
-    // depose it. Send no refusal either: a candidate with a higher term would discard it.
+    // Ignore candidates while the leader seems alive. Otherwise one node with a broken link could depose a
+    // working leader. A refusal would be useless, because a candidate discards replies from a lower term.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
     if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;
     if (request.term > this.#term && !request.preVote) this.becomeFollower(request.term);
-    // Whether this node is free to vote for the candidate: it has one vote per term. A request with a higher
-    // term can only be a pre-vote at this point, and this node has not voted in that future term.
+    // A node has one vote per term, and `free` says whether this candidate can still get that vote. If the
+    // request's term is still higher here, the request is a pre-vote for a future term, in which this node
+    // has not voted.
     const free =
       request.term > this.#term ||
       this.#votedFor === request.from ||
@@ -297,8 +300,8 @@ export class Election {
   }
 
   /**
-   * Whether the only voters are this node, `candidate` and the unreachable leader. In that case, if this node
-   * refuses `candidate` for its outdated log, no other node can win. So this node campaigns at once.
+   * Whether the only voters are this node, `candidate` and the unreachable leader. If so, and the log of
+   * `candidate` is outdated, only this node can win the election, and should campaign at once.
    */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
@@ -323,8 +326,8 @@ export class Election {
   }
 
   /**
-   * If this node once deleted a replica of the group, returns whether the current log has caught up with the
-   * deleted one. Otherwise returns `true`.
+   * Whether the log is at least as up to date as the log of any earlier replica of this group that this node
+   * has deleted. Always `true` if there was no earlier replica.
    */
   get hasFormerLog(): boolean {
     return this.#reachesFloor(this.#log.lastIndex, this.#log.lastTerm);
@@ -351,7 +354,6 @@ export class Election {
     });
   }
 
-  /** Counts a reply to this node's vote or pre-vote request, and acts once the election is decided. */
   onVoteReply(reply: VoteReply): void {
     const awaited = reply.preVote ? "preCandidate" : "candidate";
     if (this.#role !== awaited || this.#ballot === undefined) return;
@@ -390,8 +392,9 @@ export class Election {
   }
 
   /**
-   * Whether this node may campaign. It must be a voter in the last committed configuration or a later one. If
-   * it has deleted an earlier replica of the group, its log must have caught up with that replica's.
+   * Whether this node may campaign. The node must be a voter in the last committed configuration or a later
+   * one. If an earlier replica of the group was deleted here, the new log must also have caught up with the
+   * deleted log.
    */
   #isPromotable(): boolean {
     return this.#log.isVoterOfAny(this.#id) && this.hasFormerLog;

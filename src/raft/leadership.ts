@@ -99,8 +99,9 @@ export class Leadership {
   }
 
   /**
-   * Whether the follower has really answered recently. `isActive` is weaker: it assumes that followers are
-   * alive just after an election or an idle period, and it ignores broken connections.
+   * Whether the follower has answered recently, and its connection has not broken since. `isActive` alone
+   * does not prove that: just after an election or an idle period, a follower counts as active without having
+   * answered.
    */
   #responds(follower: Progress): boolean {
     return follower.hasAnswered && this.isActive(follower);
@@ -156,7 +157,7 @@ export class Leadership {
    * - Only one change may be in progress.
    * - A new leader must first commit an entry of its own term. Until then it cannot know whether its
    *   predecessor's last change is committed (thesis §4.1 and its correction).
-   * - A new voter must be a learner that has caught up, or commits could stall while it does (§4.2.1).
+   * - A new voter must be a learner that has caught up. A lagging voter could stall commits (§4.2.1).
    */
   changeMembers(members: Members): LogIndex | MembershipRefusal {
     const { index, configuration } = this.#log.membership;
@@ -189,8 +190,7 @@ export class Leadership {
 
   /**
    * Whether `node` is up to date enough to become a voter. It must respond, have the latest configuration,
-   * and have every entry that the leader had one to two election timeouts ago. The state `replicate` is not
-   * required, because in an idle group a follower stays in `probe` after a reconnect.
+   * and have every entry that the leader had one to two election timeouts ago.
    */
   isCaughtUp(node: NodeId): boolean {
     const follower = this.#find(node);
@@ -252,9 +252,9 @@ export class Leadership {
   }
 
   /**
-   * Whether a learner has lost its log, which shows when it rejects entries that it acknowledged earlier.
-   * That happens if its replica was deleted and created again. This method then resets the learner's
-   * progress, which is safe because learners never count toward a commit.
+   * Detects a learner that has lost its log because its replica was deleted and created again. Such a learner
+   * rejects entries that it acknowledged earlier. Resets the learner's progress and returns `true` in that
+   * case. The reset is safe, because learners never count toward a commit.
    */
   #hasLostLog(follower: Progress, { index }: AppendReply): boolean {
     if (index > follower.match || follower.state === "snapshot") return false;
@@ -294,9 +294,9 @@ export class Leadership {
   }
 
   /**
-   * Registers a read that arrives at `now`, and returns the number of the round of heartbeats that will
-   * confirm it. The read must wait until a majority has answered that round, because a newer leader may have
-   * committed writes unknown to this node (thesis §6.4). With `byLease` and a valid lease, it need not wait.
+   * Registers a read that arrives at `now`, and returns the number of the heartbeat round that will confirm
+   * the read. A majority must answer that round, to prove that no newer leader has committed writes (thesis
+   * §6.4). If `byLease` is set, a valid lease can serve as that proof instead.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
@@ -346,9 +346,9 @@ export class Leadership {
   }
 
   /**
-   * Completes a membership change by dropping the old voters. It waits until both the joint configuration and
-   * an entry of this term are committed. From then on, no leader can be elected without a majority of the new
-   * voters (thesis §4.3).
+   * Completes a membership change by dropping the old voters, once both the joint configuration and an entry
+   * of this term are committed. At that point the old voters alone can no longer elect a leader (thesis
+   * §4.3).
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
@@ -399,11 +399,11 @@ export class Leadership {
   }
 
   /**
-   * Called when this leader steps down because it hears no majority. Tells the most up-to-date voter to
-   * campaign at once. If the network drops only the messages to this node, the followers still hear its
-   * heartbeats, and would otherwise wait a full election timeout.
+   * Tells the most up-to-date voter to campaign at once. Called when this leader steps down because it hears
+   * no majority. The followers may still have received every heartbeat, and would then wait a full election
+   * timeout before they campaign.
    *
-   * Does nothing if messages have recently been late, because the network may then just be slow.
+   * Does nothing if messages have recently been late, because the network may just be slow.
    */
   transferUnheard(outbox: Outbox): void {
     if (this.#patience.hasLateMessages) return;
@@ -545,8 +545,8 @@ export class Leadership {
         term: this.#term,
         commit,
         readRound,
-        // Do not tell an unresponsive learner to go idle, because it may lack entries. If it has come back,
-        // it will answer this ordinary heartbeat, and the answer wakes the leader.
+        // Do not tell an unresponsive learner to go idle, because it may lack entries. If the learner is back
+        // online, its answer to this ordinary heartbeat wakes the leader.
         quiesce: quiesce && !this.#isSilentLearner(follower),
       });
     }

@@ -46,8 +46,9 @@ const SEVERAL_SHARDS = errorResponse(
   "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
 );
 /**
- * An obstacle, such as a locked key, reaches a script as an error that the script can catch and ignore. The
- * script is aborted only after this many obstacles, because an abort requires a new Lua interpreter.
+ * A script that meets an obstacle, such as a locked key, gets an ordinary error, and could catch that error
+ * in an endless loop. So after this many obstacles the script is aborted. Aborting at the first obstacle
+ * would be expensive, because each abort requires a new Lua interpreter.
  */
 const OBSTACLES_MAX = 100;
 /**
@@ -61,8 +62,8 @@ const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 export class GroupScope implements ShardScope {
   home: ShardId;
   /**
-   * Whether the group should be pinned, which stops automatic splits. It is set when a step uses several
-   * shards of the cluster's only group, because after a split that step could need the coordinator.
+   * Set when a step uses several shards of the cluster's only group. The group should then be pinned, which
+   * stops automatic splits: after a split, such a step could span groups and need the coordinator.
    */
   needsPin = false;
   mayMiss = false;

@@ -2,9 +2,9 @@ import type { Term } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 
 /**
- * The acknowledgements of entries and of snapshot parts that a follower withholds while it cannot apply or
- * store entries fast enough. The leader limits its unacknowledged bytes, and so slows down. Votes, rejections
- * and replies to heartbeats leave at once.
+ * Slows down the leader while this follower cannot apply or store entries fast enough. The follower holds
+ * back its acknowledgements of entries and snapshot parts, and the leader stops sending when too many bytes
+ * are unacknowledged. Votes, rejections and replies to heartbeats are never held back.
  */
 export class HeldAcks {
   readonly #send: (message: GroupMessage) => void;
@@ -27,8 +27,8 @@ export class HeldAcks {
   }
 
   /**
-   * Sends the held acknowledgements, if the follower has caught up. Drops those of terms before `term`,
-   * because the old leader would take them as proof that this node still follows it.
+   * Sends the held acknowledgements, if the follower has caught up. Acknowledgements from before `term` are
+   * dropped, because they would make a deposed leader believe that this node still follows it.
    */
   release(term: Term): void {
     if (this.isEmpty || this.#mustHold()) return;

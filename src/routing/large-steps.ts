@@ -7,8 +7,8 @@ const ARGUMENTS_MIN = 100_000;
 
 /**
  * Whether the request is a single Redis step for the coordinator with at least `ARGUMENTS_MIN` arguments,
- * such as a huge MSET. Executing it may take so long that the coordinator sends no heartbeats and loses its
- * leadership. Requests of the binary protocol are limited to far fewer keys, so they never count.
+ * such as a huge MSET. Such a step may block the coordinator for so long that it misses its heartbeats and
+ * loses its leadership.
  */
 export function isLargeStep(request: ShardRequest): boolean {
   const steps = isCoordinated(request) ? (request as LocalCall).pipeline?.steps : undefined;

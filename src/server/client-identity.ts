@@ -23,8 +23,8 @@ export class ClientIdentity {
   #deadlineMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Pass `true` as `isCommand` for a Redis connection. Its permissions are checked once per Redis command, so
-   * the command's requests are marked as already allowed.
+   * Pass `true` as `isCommand` for a Redis connection. Permissions are then checked once per Redis command,
+   * and not again for each request that the command sends.
    */
   constructor(
     access: Access,

@@ -41,8 +41,8 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
   }
 
   /**
-   * Returns the slot of the oldest deferred read. A slot is the connection's number for a request in flight.
-   * The numbers wrap around after `mask`, and `head` is the slot of the connection's oldest request.
+   * Returns the slot (the request number) of the oldest deferred read. Slots are counted from `head`, the
+   * slot of the connection's oldest request, and wrap around to 0 after `mask`.
    */
   first(head: number, mask: number): number {
     let best = mask;

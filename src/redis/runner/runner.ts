@@ -73,8 +73,9 @@ const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
 /**
- * Ends a pipeline before the current step, so that the client's node sends the remaining steps again. That
- * node sees the error itself only at the first step, when a split has moved the step's keys.
+ * Ends a pipeline before the current step, so that the client's node sends the remaining steps again. If
+ * earlier steps have finished, the response holds just their replies. The error itself is returned only for
+ * the first step, whose keys a split has moved.
  */
 const SEND_AGAIN = errorResponse(
   "CROSS_SHARD",
@@ -115,9 +116,8 @@ export class RedisRunner implements CommandRunner {
   #random: Random;
   #lua: LuaHost | undefined;
   /**
-   * The scripts that clients' nodes have sent to this leader. They arrive validated, so this cache does not
-   * check them. SCRIPT FLUSH need not clear it, because NOSCRIPT depends only on the cache of the client's
-   * node.
+   * The scripts that clients' nodes have validated and sent to this leader. SCRIPT FLUSH need not clear this
+   * cache, because the client's node decides from its own cache whether to reply NOSCRIPT.
    */
   readonly #scripts = new ScriptCache(() => undefined);
   readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
@@ -149,8 +149,8 @@ export class RedisRunner implements CommandRunner {
         this.#execute(request, pipeline, transaction, work, trial),
       );
     }
-    // A rolled-back step may have changed variables of a Lua library, so undo those changes. After a trial
-    // run, leave that to the coordinator, which undoes them only if it discards the run.
+    // A rolled-back step may have changed variables of a Lua library, so undo those changes. The changes of a
+    // trial run stay for now, and are undone only if the coordinator discards the run.
     const lua = this.#lua;
     if (lua?.hasTentativeCalls && trial?.isInDoubt()) trial.undoLater(() => lua.endTentativeCalls(true));
     else lua?.endTentativeCalls(trial === undefined);
@@ -227,9 +227,9 @@ export class RedisRunner implements CommandRunner {
     const blocked = pipeline.ticket && this.#block(execution, run, pipeline.ticket);
     const hasFailed = this.#writer.errors > errors;
     const part = request.kind === "query" ? this.#pause(execution, run, hasFailed) : undefined;
-    // `record` holds the revision and shards of this call's writes, by which CLIENT TRACKING NOLOOP
-    // recognizes the client's own writes. A trial run omits it, because at the coordinator several clients
-    // share a revision.
+    // `record` holds the revision and shards of this call's writes. CLIENT TRACKING NOLOOP uses both to
+    // recognize the client's own writes. That cannot work at the coordinator (`trial`), where the writes of
+    // several clients share a revision.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
@@ -312,9 +312,9 @@ export class RedisRunner implements CommandRunner {
     } catch (error) {
       run.abort = this.#node.failureResponse(error);
       execution.abortStep();
-      // A step of a single group may be at the coordinator only to stay in order with earlier steps. If it is
-      // too large here, it may still fit the higher limits of its group. So fail the request, which lets the
-      // client's node send the step to that group.
+      // The coordinator has lower size limits than a group. It also runs some single-group steps, to keep a
+      // connection's steps in order. So if a step is too large for the coordinator, fail the whole request,
+      // and the client's node can send the step to the step's own group.
       const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
       if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
       this.#reply.reset();
@@ -326,8 +326,9 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Executes the commands of a step, which may start fetches from the disk instead of waiting for them.
-   * Returns the memory that the step holds if it has paused, and otherwise 0.
+   * Executes the commands of a step. A lookup that needs the disk may start a background fetch and fail,
+   * instead of waiting. Returns the bytes of memory that a paused read holds, or 0 if the step has not
+   * paused.
    */
   #runStep(execution: Execution, run: PipelineRun, step: Step, pauseBytes: number | undefined): number {
     const { scope } = run.transaction;
@@ -362,9 +363,9 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Returns the dependencies with which the steps are executed. A step that is rolled back and runs again
-   * must not appear twice in statistics and MONITOR. So if that can happen, the returned dependencies collect
-   * these reports in `#reports` instead of making them at once.
+   * Returns the dependencies with which the steps are executed. If a step might be rolled back and run again,
+   * these dependencies hold back its calls to statistics and MONITOR in `#reports`, so that the step is not
+   * counted twice.
    */
   #nodeFor({ pipeline: { steps, isRepeat }, transaction, trial, commands }: PipelineRun): RunnerDependencies {
     const { scope } = transaction;
@@ -375,9 +376,9 @@ export class RedisRunner implements CommandRunner {
       return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
     }
     if ((!scope.mayMeetObstacle && !scope.mayMiss) || !mayReportEarly(steps, commands)) return node;
-    // Called when `#reports` takes too much memory, to ask whether the reports may be made early. They may
-    // only if the step is certain not to run again. So before it returns `true`, this function makes the
-    // step's further lookups wait for the disk instead of causing a rollback.
+    // `isFinal` is called when `#reports` has grown too large. A result of `true` means that the step will
+    // not run again, so the reports can be made now. To keep that promise, the step's remaining lookups wait
+    // for the disk instead of causing a rollback.
     const isFinal = (): boolean => {
       if (scope.misses > 0) this.#reports.length = 0;
       if (scope.mayMeetObstacle || scope.misses > 0) return false;
@@ -411,9 +412,9 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Saves the state of a long read that has paused, so that the next request can continue it. Such a read
-   * returns its reply in parts. The result says whether this part is the first, and has the cursor for the
-   * next part (0 after the last). It is `undefined` for an undivided reply or an error.
+   * Saves the state of a long read that has paused, so that the next request can fetch the next part of the
+   * reply. Returns whether this part is the first, and the cursor for the next part (0 after the last part).
+   * Returns `undefined` if the read has failed, or if its reply has only one part.
    */
   #pause({ paused, user }: Execution, run: PipelineRun, hasFailed: boolean): Part | undefined {
     const { resumed, heldBytes } = run;
@@ -448,8 +449,9 @@ export class RedisRunner implements CommandRunner {
 }
 
 /**
- * Whether a step may report to statistics or MONITOR, and then be rolled back to run again. That can happen
- * to a MULTI block, a script or a read of several keys. Other commands stop before they report anything.
+ * Whether any of the steps could report to statistics or MONITOR, and be rolled back afterwards. That can
+ * happen to a MULTI block, a script or a read of several keys. Any other command meets its obstacle before it
+ * reports anything.
  */
 function mayReportEarly(steps: readonly Step[], commands: PipelineRun["commands"]): boolean {
   for (let i = 0; i < steps.length; i++) {

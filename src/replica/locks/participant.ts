@@ -70,8 +70,8 @@ export interface OpenEntry {
 }
 
 /**
- * The leader's side of the coordinator's requests, created at the first such request. It copies the applied
- * lock table, so all earlier entries that change locks must be applied before it is created.
+ * Serves the coordinator's requests on a group's leader. The constructor copies the applied lock table, so
+ * create a `Participant` only when no pending entry changes locks.
  */
 export class Participant {
   /** The lock table as it will be once the pending entries are applied. */
@@ -84,13 +84,14 @@ export class Participant {
   }
 
   /**
-   * Locks the keys in `needs` by adding a log command to `entry`, and returns the keys' values. The response
-   * must not be sent before the entry is committed. Until then, a failover could lose both the locks and the
-   * uncommitted writes from which the values were read.
+   * Locks the keys in `needs` by adding a log command to `entry`, and returns the keys' values. Send the
+   * response only after the entry is committed. Before that, a failover could lose the locks, and the values
+   * may come from uncommitted writes.
    */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
-    // The previous batch still holds locks here: this request has overtaken its `finishBatch`. That batch may
-    // be committed, so its locks must stay. Return no results, and the coordinator will retry.
+    // If the previous batch still holds locks here, this request has arrived before that batch's
+    // `finishBatch`. That batch may be committed, so its locks must stay. Return no results, and the
+    // coordinator will retry.
     if (this.locks.isHeldByOther(id)) return respond([], [entry.timeMs], () => undefined);
     const locks = new Map<
       number,
@@ -198,14 +199,14 @@ export class Participant {
     if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
-      // Delete an expired key before locking it. Background expiry skips locked keys, so it might never
-      // delete a key that one batch after another locks. If this batch has already locked the key, keep it:
-      // the batch may have read it before it expired.
+      // Delete an expired key before locking it. Background expiry skips locked keys, and so might never
+      // delete a popular key. But do not delete a key that is already locked, because the batch may have read
+      // its value before the deadline.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // The engine drops a value from before feature level 3 at its deadline, even if the key is locked. Set
-      // the same deadline again: that converts the value to the current format, which stays until the leader
-      // logs its deletion.
+      // A value with the first revision may have the old format (before feature level 3), which the engine
+      // drops at the deadline even if the key is locked. Setting the same deadline again converts the value
+      // to the current format, which only the leader deletes.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
@@ -222,9 +223,9 @@ export class Participant {
   }
 
   /**
-   * Filters out the mutations of each shard that has lost the batch's locks. Locks are lost only when a group
-   * is recovered from an outdated replica. That replica may also lack the values that the mutations edit, so
-   * applying them is not safe.
+   * Filters out the mutations of each shard that has lost the batch's locks. That happens only when a group
+   * is recovered from an outdated replica. Such a replica may also lack the values that the mutations edit,
+   * so the mutations cannot be applied safely.
    */
   #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
     const { locks } = this;

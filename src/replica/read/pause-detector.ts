@@ -1,16 +1,17 @@
 import type { Clock } from "../../env/env.ts";
 
 /**
- * Detects that this machine was suspended. The monotonic clock may stand still then, while the wall clock
- * moves on: a lease measured by the monotonic clock would seem to hold for too long.
+ * Detects that this machine was suspended. During a suspension the monotonic clock may stand still, so an
+ * expired lease would still seem valid. The sign of a suspension is that the wall clock has jumped ahead of
+ * the monotonic clock.
  *
- * A wall clock that is set forward looks the same and costs only one extra ReadIndex round. A pause is missed
- * if the wall clock stood still too, or was set back at the same moment.
+ * Setting the wall clock forward causes a false alarm, which costs only one extra ReadIndex round. A pause is
+ * missed if the wall clock stood still too, or was set back at the same moment.
  */
 export class PauseDetector {
   readonly #clock: Pick<Clock, "nowMs" | "wallMs">;
   readonly #toleranceMs: number;
-  /** The smallest difference of wall clock minus monotonic clock since the last pause. */
+  /** How far the wall clock is ahead of the monotonic clock: the lowest value seen since the last pause. */
   #aheadMs: number;
   #pauses = 0;
 

@@ -3,8 +3,8 @@ import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
 /**
- * The sessions of a whole group may take this many times the memory that one shard's sessions may take. This
- * keeps them small enough for a snapshot's metadata.
+ * A group's memory limit for sessions, as a multiple of one shard's limit. All sessions of a group must fit
+ * into the metadata of a snapshot.
  */
 const SHARD_LIMITS_PER_GROUP = 3;
 /** An eviction has to visit all sessions, so it frees this fraction of the limit at once. */
@@ -59,8 +59,8 @@ export class GroupSessions {
   }
 
   /**
-   * Replaces the session tables with `dumps`, one per shard. There are fewer dumps than tables if the group
-   * has split meanwhile. The extra tables belong to shards that have moved away, and are dropped.
+   * Replaces the session tables with `dumps`, one per shard. If the dumps were made after a split that this
+   * replica has missed, they cover fewer shards. The tables of the other shards are then dropped.
    */
   restore(dumps: readonly unknown[]): void {
     this.#tables.length = dumps.length;
@@ -74,8 +74,8 @@ export class GroupSessions {
 
   /**
    * Adds `weight`, a measure of the sessions' memory, to the group's total. If the total exceeds the limit,
-   * evicts the least recently used sessions. A group with one shard skips this, because that shard's table
-   * enforces its own limit.
+   * evicts the least recently used sessions. In a group with one shard, eviction is left to that shard's
+   * table.
    */
   #grow(weight: number): void {
     this.#weight += weight;

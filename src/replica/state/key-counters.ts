@@ -26,9 +26,9 @@ export class KeyCounters {
   readonly #buffer: ApplyBuffer;
   readonly #counters = new Map<number, KeyCounter>();
   /**
-   * When each temporary counter was last used, in log time. A use stores `undefined`, which `dropUnused`
-   * replaces with the time of the next entry. The current log time would not do, because it stands still
-   * while the group is idle.
+   * When each temporary counter was last used, in log time. Log time stands still while the group is idle, so
+   * the time of a use is known only when the next entry arrives. Until then the value is `undefined`, and
+   * `dropUnused` fills it in.
    */
   readonly #usedAtMs = new Map<number, number | undefined>();
 

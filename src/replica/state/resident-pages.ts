@@ -21,9 +21,9 @@ class Frame implements BufferSource {
 }
 
 /**
- * The pages of all groups on a node that were edited since the engine last got them
- * (`docs/internals/decisions/page-caches.md`). Apply edits them in place, so a page that is edited a thousand
- * times enters the memtable once.
+ * A write-back cache of edited pages, shared by all groups on a node
+ * (`docs/internals/decisions/page-caches.md`). Applying an entry edits a cached ("resident") page in place,
+ * so a page that is edited a thousand times enters the memtable once.
  *
  * The engine's version of a resident page is out of date. Reads of single pages look here first. Everything
  * else must call `writeBack` before it uses pages in the engine: a seal, a snapshot, an iterator, a range
@@ -32,7 +32,9 @@ class Frame implements BufferSource {
 export class ResidentPages {
   readonly #write: (engineKey: Uint8Array, value: Uint8Array) => void;
   readonly #pagesMax: number;
-  /** By `hashOfPage`, the oldest first. Of two pages with the same hash, only one is resident. */
+  /**
+   * The resident pages by `hashOfPage`, oldest first. Two pages with the same hash cannot both be resident.
+   */
   readonly #frames = new Map<number, Frame>();
   readonly #spare: Frame[] = [];
 
@@ -124,8 +126,8 @@ export class ResidentPages {
   #free(frame: Frame): void {
     this.#frames.delete(hashOfPage(frame.keyspaceShard, frame.id, frame.page));
     frame.entry = undefined;
-    // Keep a few frames beyond the limit for reuse, because applying an entry may need more until `trim`
-    // runs.
+    // Keep the frame for reuse. Allow a few extra frames, because the cache may exceed its limit while an
+    // entry is applied.
     if (this.count + this.#spare.length < this.#pagesMax + SLACK_FRAMES) this.#spare.push(frame);
   }
 }

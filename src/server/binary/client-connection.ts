@@ -72,8 +72,8 @@ const TOO_MANY_WATCHES = errorResponse(
 );
 
 /**
- * `DeferredReads.first` expects slot numbers that wrap around at a bit mask. Those of this connection never
- * wrap, so it passes the largest mask.
+ * The mask at which request slots wrap around, for `DeferredReads.first`. The slots of this connection never
+ * wrap, so the mask is as large as possible.
  */
 const SLOT_MASK = 0x7fff_ffff;
 /** The value in `#ids` for a request that was answered. */

@@ -27,9 +27,9 @@ import {
 } from "./span-compaction.ts";
 
 /**
- * Level 0 is merged once it has had one search per this many bytes of the merge. A search takes as long as
- * merging 25 bytes. It counts five times as much, because a caller waits for it, while merges run in the
- * background.
+ * Reads trigger a merge of level 0 after one read per this many bytes that the merge would rewrite. Searching
+ * level 0 takes only as long as merging 25 bytes. But a client waits for a read, while a merge runs in the
+ * background, so a read counts five times as much.
  */
 const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
@@ -81,8 +81,8 @@ export class Compactor {
   #debt = 0;
   #debtOf: readonly (readonly TableMeta[])[] | undefined;
   /**
-   * The next time at which all expiring values of some table will have expired. It was computed from the
-   * tables in `#expiryOf`. `timeAdvanced` has nothing to do before that time, unless the tables change.
+   * The next time at which some table's last deadline passes, computed for the tables in `#expiryOf`. Until
+   * then, `timeAdvanced` can return at once, unless the tables have changed.
    */
   #nextExpiry = 0;
   #expiryOf: readonly (readonly TableMeta[])[] | undefined;
@@ -150,7 +150,8 @@ export class Compactor {
   }
 
   /**
-   * Starts compactions if all expiring values of some table have expired by `now`. It is cheap to call often.
+   * Starts compactions if some table's last deadline has passed at `now`, so that the expired values can be
+   * dropped. This method is cheap enough to call often.
    */
   timeAdvanced(now: number): void {
     const { metas } = this.#host.levels;
@@ -289,7 +290,8 @@ export class Compactor {
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
     // Reserve a file number for every table that the merge may write. The output is at most a quarter larger
-    // than the input. Each table in `below` may also make one output table end early.
+    // than the input. An output table may also be cut short to limit its overlap with the next level, so add
+    // one number for each table there (`below`).
     const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
     const argument: CompactArgument = {
       directory,

@@ -11,9 +11,9 @@ const KEY_OFFSET = 2;
 const KEY_LENGTH = 3;
 
 /**
- * A hash table with open addressing, from each key of a memtable to the node that describes its newest
- * version. The upper bits of the hash choose the bucket, so growing the table copies the buckets in order.
- * The table never shrinks.
+ * A hash table with open addressing, from each key of a memtable to the node that describes the key's newest
+ * version. The table never shrinks. The upper bits of the hash choose the bucket, so that the buckets keep
+ * their order when the table grows.
  *
  * A bucket also stores where the key's bytes are, so a lookup can compare keys without reading the node. In a
  * large memtable, that saves a CPU cache miss of 100 to 200 ns.

@@ -4,11 +4,15 @@ import type { Entry } from "../entry.ts";
 import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
 
 /**
- * A node describes one entry in this many consecutive integers of an array; their offsets follow below. A
- * node is identified by the index of its first integer, and 0 means no node.
+ * A memtable describes each entry with a _node_: this many consecutive integers in one array. The constants
+ * below are the offsets of a node's fields. A node is identified by the index of its first integer, and 0
+ * means no node.
  */
 export const NODE_INTS = 8;
-/** The offset of the key in the arena. The operation's header precedes the key, and the value follows it. */
+/**
+ * Where the key starts in the arena, the memtable's byte buffer. The operation's header comes just before the
+ * key, and the value just after.
+ */
 export const KEY_OFFSET = 0;
 export const KEY_LENGTH = 1;
 /** The length of the value, including metadata such as its expiry time. It is -1 for a tombstone. */
@@ -86,7 +90,10 @@ export class MemtableNodes {
     return this.sequence(a) > this.sequence(b);
   }
 
-  /** Returns the time from which the engine hides the node's value, or 0 for never. */
+  /**
+   * Returns the time at which the node's value expires, or 0 if the engine does not expire the value by
+   * itself.
+   */
   expiresAt(node: number): number {
     const { nodes, arena } = this;
     const keyStart = nodes[node + KEY_OFFSET]!;

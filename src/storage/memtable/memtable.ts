@@ -159,9 +159,9 @@ export class Memtable {
   /**
    * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on.
    *
-   * `keepUpTo` is the newest sequence number at which a snapshot or an iterator reads, or -1 if there is
-   * none. If a key's previous version is newer than that, no reader needs it, so it is overwritten instead of
-   * kept.
+   * `keepUpTo` is the sequence number of the newest open snapshot or iterator, or -1 if there is none. A
+   * key's previous version is kept only if its sequence number is at most `keepUpTo`. A newer version has no
+   * reader, and is overwritten.
    */
   insert(
     bytes: Uint8Array,
@@ -247,7 +247,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the newest entry of `key`, and the sequence number of the newest range tombstone over it, or 0.
+   * Returns the newest entry of `key`. `coveringSequence` is the sequence number of the newest range
+   * tombstone over the key, or 0 if there is none.
    */
   newest(key: Uint8Array): { readonly entry: Entry | undefined; readonly coveringSequence: number } {
     const coveringSequence = this.newestCovering(key, SEQUENCE_MAX);

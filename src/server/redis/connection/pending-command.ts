@@ -42,13 +42,15 @@ export class PendingCommand {
   /** How the command is sent. `undefined` until the scheduler tracks the command's keys. */
   route: "direct" | "queued" | "coordinated" | undefined = undefined;
   /**
-   * Whether the command has keys in only one group, but goes to the coordinator so that it cannot overtake an
-   * earlier command there. If it is too large for the coordinator, it is sent to its own group after all.
+   * Whether this single-group command goes to the coordinator only to stay behind an earlier command that
+   * went there. If the coordinator finds the command too large, the command is sent to its own group instead.
    */
   isGuest = false;
   /** The hashes of all keys, computed when a `ConflictTracker` first needs them. */
   hashes: readonly number[] | undefined = undefined;
-  /** All commands of the MULTI block, if this is an EXEC and some of them run on the client's node. */
+  /**
+   * Set for an EXEC whose block has commands that run on the client's node. Holds all commands of the block.
+   */
   mixedBlock: readonly QueuedCommand[] | undefined = undefined;
 
   /** What a leader executes for this command, its encoded size, and the scripts that it names by hash. */
@@ -90,7 +92,10 @@ export class PendingCommand {
     return this.command.isBlocking && (this.command.row.mayBlock?.(this.args) ?? true);
   }
 
-  /** Whether this is a read such as MGET, which can be retried as separate requests if it fails as a step. */
+  /**
+   * Whether this is a read of several keys, such as MGET, that can be divided into smaller requests if it is
+   * too large for one step.
+   */
   get isDivisibleRead(): boolean {
     return this.isReadOnly && this.keys !== undefined && this.command.translate !== undefined;
   }

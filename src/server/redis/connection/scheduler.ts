@@ -28,20 +28,19 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that
  * depends on a queued write. Every other command is sent directly, once no pending command conflicts with it.
- * A lone command needs neither a queue nor a record of its keys, and gets them only if another command
- * arrives before its reply.
+ * A connection's only pending command skips the queue, and its keys are tracked only if a second command
+ * arrives.
  *
- * Steps across groups have one more queue, for the coordinator. A command that depends on such a step joins
- * that queue if `suitsCoordinator` allows it. Otherwise the queues wait for each other where their commands
- * may share a key. `ReadOrder` orders only the reads of one group, so a read across groups and other reads of
- * its keys wait for each other too.
+ * Steps across groups go through one more queue, for the coordinator. A small command that may share a key
+ * with such a step joins the same queue. A larger command waits for the step's reply. A read across groups is
+ * never in flight together with another read of the same key.
  *
  * A script goes to the group of its declared keys, and from there to the coordinator if it uses keys of other
  * groups. While a script that may use such keys is pending, the connection sends nothing to other groups.
  *
- * After a split, the pending commands finish in the queue of the former group, and new commands wait for
- * them. That queue still works, because each pipeline goes to the group of its first key, whose leader ends
- * the pipeline before the first step of another group.
+ * After a split, new commands wait until the pending commands have finished in their old queue. That queue
+ * may now hold keys of two groups. Each of its pipelines goes to the group of the first key, and that group's
+ * leader executes only the steps before the first key of another group.
  */
 export class Scheduler {
   /** Whether writes go through a `GroupQueue`. The value changes only while no command is pending. */
@@ -52,9 +51,9 @@ export class Scheduler {
   readonly #queued: ConflictTracker;
   #coordinated: ConflictTracker | undefined;
   /**
-   * The number of commands in the coordinator's queue that span groups. While it is above 0, a single-group
-   * command that depends on them may join the queue. Without this condition, a chain of dependent commands
-   * could keep using the coordinator forever.
+   * The number of commands in the coordinator's queue that span groups. A single-group command may join that
+   * queue only while the number is above 0. Otherwise single-group commands could follow one another to the
+   * coordinator forever.
    */
   #spanning = 0;
   /** The pending reads that span groups and were sent without a queue. */
@@ -206,9 +205,9 @@ export class Scheduler {
   }
 
   /**
-   * Starts to track the keys of `lone`, because a second command has arrived before its reply. If `lone` is a
-   * write that could have been queued, it is put into its queue and taken out again without being sent. Later
-   * writes then wait behind it, as behind any pipeline in flight.
+   * Starts to track the keys of `lone`, a command that was sent alone, because a second command has arrived
+   * before the reply. A write is registered as its queue's pipeline in flight, so that later writes wait
+   * behind it. The result of `takePipeline` is ignored, because `lone` was already sent.
    */
   #adopt(lone: PendingCommand): void {
     this.#lone = undefined;
@@ -250,8 +249,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether `next` writes a key that an unqueued write in flight may also write. `next` must then wait,
-   * because a retry of the earlier write could otherwise be applied after it.
+   * Whether `next` writes a key that a directly sent write in flight may also write. `next` must then wait.
+   * Otherwise the earlier write could be retried, and take effect after `next`.
    */
   #mayOvertakeWrite(next: PendingCommand): boolean {
     const mayBeRetried = next.writes && this.#client.database?.mode !== "quorum";
