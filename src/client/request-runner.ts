@@ -119,8 +119,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #deadlines: Deadlines<PendingRequest>;
   #sessions: (ShardSession | undefined)[] = [];
   /**
-   * The unanswered `openSession` requests. If a write times out while it waits for its session, the write's
-   * error reports why the session could not be opened.
+   * The unanswered `openSession` requests. They are kept so that a write that times out while it waits for
+   * its session can report their last error.
    */
   readonly #openings = new Map<RequestSession, PendingRequest>();
   #refreshing: Promise<void> | undefined;

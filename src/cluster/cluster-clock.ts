@@ -62,7 +62,7 @@ export class ClusterClock implements Clock {
     this.#ownOffsetMs = deps.clock.wallMs() - this.#doubtedMs;
   }
 
-  /** To be called when the node begins to connect to the other nodes. */
+  /** Restarts the wait for another node's clock. Call it when the node begins to connect to the others. */
   start(): void {
     this.#doubtedMs = this.nowMs();
   }

@@ -57,10 +57,9 @@ export interface Run {
 interface Steps {
   count: number;
   /**
-   * Whether an atomic step has written to several shards. The backup program of version 0.3.0 could save half
-   * of such a step, so the groups involved refuse that program from then on.
-   *
-   * Commands such as MSET do not set the flag, because 0.3.0 never made them atomic across shards.
+   * Whether a script, a MULTI block or a command such as RENAME has written to several shards. The backup
+   * program of version 0.3.0 could save half of those writes, so groups must refuse that program afterwards.
+   * MSET and DEL do not count, because that version never made them atomic across shards.
    */
   isStrict: boolean;
   /** The index in `Runs.mutations` at which the next step's mutations will begin. */

@@ -8,8 +8,8 @@ import {
   faultOf,
   initialConfiguration,
   membersOf,
+  membersTowards,
   nextConfiguration,
-  stepTowards,
   votersOf,
   withoutOutgoing,
 } from "./configuration.ts";
@@ -50,7 +50,8 @@ describe("a membership change", () => {
 
   test("adds new voters as learners first", () => {
     const now = { voters: [n1, n2], outgoing: [], learners: [n3] };
-    const step = (voters: NodeId[], learners: NodeId[]) => stepTowards(now, { voters, learners }, () => true);
+    const step = (voters: NodeId[], learners: NodeId[]) =>
+      membersTowards(now, { voters, learners }, () => true);
     expect(step([n1, n3, n4], [])).toEqual({ voters: [n1, n2], learners: [n3, n4] });
     expect(step([n1, n3], [])).toEqual({ voters: [n1, n3], learners: [] });
     expect(step([n1, n2], [n3])).toBeUndefined();
@@ -59,14 +60,14 @@ describe("a membership change", () => {
 
   test("removes learners that are no longer desired, even while others still have to join", () => {
     const now = { voters: [n1, n2], outgoing: [], learners: [n3] };
-    const next = stepTowards(now, { voters: [n1, n4], learners: [] }, () => false);
+    const next = membersTowards(now, { voters: [n1, n4], learners: [] }, () => false);
     expect(next).toEqual({ voters: [n1, n2], learners: [n4] });
   });
 
   test("does not wait for a learner that does not catch up: an outgoing voter keeps its vote, and the rest happens", () => {
     const now = { voters: [n1, n2, n3], outgoing: [], learners: [n4, n5] };
     const step = (ready: NodeId[], voters: NodeId[], learners: NodeId[] = [], from: Configuration = now) =>
-      stepTowards(from, { voters, learners }, (node) => ready.includes(node));
+      membersTowards(from, { voters, learners }, (node) => ready.includes(node));
     // n3 is dead, n2 is not.
     expect(step([n1, n2, n4], [n1, n4, n5])).toEqual({ voters: [n1, n2, n4], learners: [n5] });
     const half = { voters: [n1, n2, n4], outgoing: [], learners: [n5] };

@@ -85,7 +85,7 @@ export function nextConfiguration(now: Configuration, members: Members): Configu
  * caught up (`mayVote`), the second promotes B and removes A. Until then A stays, so that the group has
  * enough voters. If only some of the old voters must stay, those that are up are preferred.
  */
-export function stepTowards(
+export function membersTowards(
   now: Configuration,
   desired: Members,
   mayVote: (node: NodeId) => boolean,
@@ -133,7 +133,10 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
  */
 export class ConfigurationHistory {
   #memberships: Membership[];
-  /** The log index at which each member joined, saved when old configurations leave `#memberships`. */
+  /**
+   * For each member, the index of a discarded configuration since which the node has been a member without
+   * interruption. The node may have joined before this history began.
+   */
   readonly #joined = new Map<NodeId, LogIndex>();
 
   /**

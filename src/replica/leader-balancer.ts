@@ -29,7 +29,10 @@ export class LeaderBalancer {
   readonly #declining = new Set<NodeId>();
   /** The new replicas that `toCampaign` has not decided on yet, with the time at which each was added. */
   readonly #young = new Map<Replica, number>();
-  /** The groups whose leadership an operator has moved to this node, and the time until which it stays. */
+  /**
+   * The groups whose leadership an operator has moved to or from this node, and the time until which the
+   * balancer leaves them alone.
+   */
   readonly #held = new Map<Replica, number>();
 
   /**

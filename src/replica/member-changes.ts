@@ -3,8 +3,8 @@ import {
   type CommittedMembers,
   isJoint,
   type Members,
+  membersTowards,
   sameNodes,
-  stepTowards,
 } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/types.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
@@ -40,7 +40,7 @@ export class MemberChanges {
    * On a leader: takes the next step towards the desired members, unless a change is in progress. Returns
    * whether steps remain.
    */
-  step(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
+  advance(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     const members = this.#core.membership.configuration;
     const isReached =
       sameNodes(members.voters, desired.voters) && sameNodes(members.learners, desired.learners);
@@ -49,7 +49,7 @@ export class MemberChanges {
     this.#core.wake();
     // A change is under way, and Raft completes it by itself (Raft §6), so only wait.
     if (isJoint(members)) return true;
-    const next = stepTowards(members, desired, (node) => this.#mayVote(node));
+    const next = membersTowards(members, desired, (node) => this.#mayVote(node));
     if (next === undefined || this.#yieldsTo(next.voters, declining)) return true;
     if (typeof this.#core.changeMembers(next) !== "number") return true;
     this.#deps.log.debug("changes the members of a group", { group: this.#deps.group, ...next });

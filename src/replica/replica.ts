@@ -753,7 +753,7 @@ export class Replica {
    */
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.splits.allowsMemberChanges) return false;
-    if (!this.#memberChanges.step(desired, declining)) return false;
+    if (!this.#memberChanges.advance(desired, declining)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);
     return true;

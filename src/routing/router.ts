@@ -214,14 +214,14 @@ export class Router implements RequestHandler {
     if (this.#isBootstrapping(request)) sink.reply(requestId, BOOTSTRAPPING);
     else if (mayWait && isNew) this.#newKeyspaces.add(keyspace, request, sink, requestId, routing);
     else if (refusal !== undefined) sink.reply(requestId, refusal);
-    else this.#execute(request, sink, requestId, routing);
+    else this.#route(request, sink, requestId, routing);
   }
 
   #isBootstrapping(request: ClientRequest): boolean {
     return this.#deps.shards() === 0 && REQUEST_KINDS[request.kind].needsShards;
   }
 
-  #execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
+  #route(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {

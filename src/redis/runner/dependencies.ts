@@ -37,7 +37,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   };
   readonly keyEvents: Pick<KeyObserver, "happened"> & { readonly wantsMisses: boolean };
   findCommand(name: Uint8Array): Command | undefined;
-  /** Shows a command that a script has called to the clients in MONITOR. */
+  /** Reports one of a script's commands to the clients that run MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;
   isMonitored(): boolean;
   receiversOf(message: PublishedMessage): number;

@@ -326,14 +326,14 @@ export class Execution implements Environment, ScriptCaller {
     if (command.mayAddData && !allowsOom) this.#transaction.expectRoom();
     // The client's connection counts top-level commands in the statistics. Only the commands within MULTI or
     // a script are counted here.
-    if (nesting === undefined) return this.#execute(command, args, reply, nesting);
+    if (nesting === undefined) return this.#invoke(command, args, reply, nesting);
     const { node, work } = this;
     if (nesting === "lua" && node.isMonitored())
       node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
     if (nesting === "lua") this.scriptKeys?.add(command, args);
     const startMs = node.clock.nowMs();
     const { heldBytes } = work;
-    const error = this.#execute(command, args, reply, nesting);
+    const error = this.#invoke(command, args, reply, nesting);
     work.hold(heldBytes - work.heldBytes);
     const microseconds = Math.round((node.clock.nowMs() - startMs) * 1000);
     node.statistics.count(command.name, microseconds, error !== undefined);
@@ -343,12 +343,7 @@ export class Execution implements Environment, ScriptCaller {
     return error;
   }
 
-  #execute(
-    command: Command,
-    args: Arguments,
-    reply: Reply,
-    nesting: Nesting | undefined,
-  ): string | undefined {
+  #invoke(command: Command, args: Arguments, reply: Reply, nesting: Nesting | undefined): string | undefined {
     const { execute, translate } = command;
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {

@@ -1,4 +1,7 @@
-/** Starts reading from the disk the data that a request or an entry will need, without waiting for it. */
+/**
+ * Starts reading from the disk the data that a request or an entry will need, without waiting for it. The
+ * caller must then call `DiskReads.takeWait`, or the next request would inherit the wait.
+ */
 import { isKeyNeed, type Need } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";

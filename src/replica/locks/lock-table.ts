@@ -13,7 +13,10 @@ export const LOCKED = errorResponse(
 );
 
 interface ShardLocks {
-  /** The earliest batch that the shard still accepts. If the shard has locks, they belong to this batch. */
+  /**
+   * The coordinator's batch that holds the shard's locks, or may take them next. The shard refuses earlier
+   * batches, so that a delayed request cannot lock keys for a batch that has ended.
+   */
   id: BatchId;
   /**
    * The log time at which the batch took its first lock in the shard. While the shard has no locks, this is

@@ -60,7 +60,7 @@ export class WatchedKeys {
     if (this.#changedAt.has(name)) this.#changedAt.set(name, ++this.#counter);
   }
 
-  /** Invalidates all tokens, because a snapshot at `revision` has replaced the data. */
+  /** Invalidates all tokens, because the state at `revision` was loaded, from a snapshot or at startup. */
   forget(revision: number): void {
     this.deletedAt = revision;
     this.#changedAt.clear();

@@ -205,7 +205,7 @@ export class Executor implements EntryBuilder {
       response =
         request.kind === "restoreData"
           ? this.#executeRestore(request, stamp, encoder)
-          : this.#execute(request, stamp, encoder);
+          : this.#executeOnce(request, stamp, encoder);
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
@@ -361,7 +361,7 @@ export class Executor implements EntryBuilder {
     expiry.rewind(latestDeadlineMs > 0 ? withDependents : []);
   }
 
-  #execute(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
+  #executeOnce(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;
     // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to

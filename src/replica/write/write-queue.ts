@@ -266,7 +266,7 @@ export class WriteQueue {
       const executor = this.#nextExecutor();
       this.#isBlocked = this.#state.index < this.#barrier || !executor.beginEntry(timeMs, wallMs);
       if (this.#isBlocked) return;
-      const writes = withoutWaiting(this.#take(this.#execute(executor)));
+      const writes = withoutWaiting(this.#take(this.#executeQueued(executor)));
       if (writes.length === 0) executor.endEntry(undefined);
       else this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
     }
@@ -455,7 +455,7 @@ export class WriteQueue {
   }
 
   /** Executes queued writes for one entry. Returns how many writes it has processed. */
-  #execute(executor: EntryBuilder): number {
+  #executeQueued(executor: EntryBuilder): number {
     const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {

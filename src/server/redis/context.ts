@@ -30,7 +30,7 @@ import type { FunctionCache } from "./functions/function-cache.ts";
 import type { EventSource } from "./pubsub/event-source.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
-import type { Handshake } from "./sentinel/handshake.ts";
+import type { SentinelHandshake } from "./sentinel/handshake.ts";
 import type { Sentinel } from "./sentinel/sentinel.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import type { Tracking } from "./tracking/tracking.ts";
@@ -49,7 +49,7 @@ export interface CommandContext extends Subscriber {
   name: string;
   libraryName: string;
   libraryVersion: string;
-  readonly handshake: Handshake;
+  readonly handshake: SentinelHandshake;
   protocolVersion: 2 | 3;
   /** The keyspace that SELECT chose; `undefined` is the default one, which is database 0. */
   database: Keyspace | undefined;

@@ -222,7 +222,8 @@ export class Memtable {
     attributes: Attributes = new Entry(),
   ): Uint8Array | null | undefined {
     const coveringSequence = this.#rangeTombstones.length === 0 ? 0 : this.newestCovering(key, sequence);
-    // Skip the index of an empty memtable. It may be large, and a lookup would probably miss the CPU cache.
+    // A reused memtable keeps its large hash index, so a lookup there would probably miss the CPU cache. Skip
+    // it while the memtable is empty.
     if (this.#count === 0) return coveringSequence === 0 ? undefined : null;
     const data = this.#data;
     const { arena } = data;

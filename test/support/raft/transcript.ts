@@ -3,7 +3,7 @@ import { decodeConfiguration } from "../../../protocol/peer/configuration-codec.
 import type { Configuration, Entry, RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
-import { type Members, stepTowards } from "../../../src/raft/configuration.ts";
+import { type Members, membersTowards } from "../../../src/raft/configuration.ts";
 import type { Output, RaftCore } from "../../../src/raft/types.ts";
 import { Cluster, type ClusterConfig, type Node } from "./cluster.ts";
 import { messageText } from "./message-text.ts";
@@ -187,7 +187,7 @@ class Transcript {
   #reconcile(node: Node, desired: Members): void {
     const core = node.core;
     if (core === undefined) return;
-    const next = stepTowards(core.membership.configuration, desired, (other) => core.mayVote(other));
+    const next = membersTowards(core.membership.configuration, desired, (other) => core.mayVote(other));
     if (next === undefined) this.#say(node, "has no membership change to make");
     else this.#changeMembers(node, next);
   }

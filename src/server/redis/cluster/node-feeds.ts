@@ -104,7 +104,10 @@ export class FeedReader {
   }
 }
 
-/** The feeds that other nodes read from this one. A `Filter` selects the data that one reader wants. */
+/**
+ * Queues this node's commands or key events for the other nodes that poll for them. A `Filter` selects what
+ * one reader wants.
+ */
 export class OtherFeeds<Filter> {
   readonly #clock: Clock;
   readonly #filterOf: (options: Arguments) => Filter;

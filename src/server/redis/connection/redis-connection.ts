@@ -19,7 +19,7 @@ import { recordCommand } from "../../activity/sampled-requests.ts";
 import { ClientIdentity } from "../../client-identity.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
-import { Handshake } from "../sentinel/handshake.ts";
+import { SentinelHandshake } from "../sentinel/handshake.ts";
 import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
@@ -68,7 +68,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   name = "";
   libraryName = "";
   libraryVersion = "";
-  readonly handshake = new Handshake();
+  readonly handshake = new SentinelHandshake();
   database: Keyspace | undefined = undefined;
   redirects: boolean;
   readsStale = false;

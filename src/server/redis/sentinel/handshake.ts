@@ -17,7 +17,7 @@ const SETUP_COMMAND = /^(client\|.*|config\|get)$/;
  * Infers the kind of server that a client wants from the first commands of its connection, including refused
  * ones.
  */
-export class Handshake {
+export class SentinelHandshake {
   /** Whether the connection has sent SENTINEL, and no command that only a data server would get. */
   usesSentinel = false;
   /**
@@ -44,7 +44,7 @@ export class Handshake {
 /** The caller of a command such as INFO. If the caller is a script, only `server` is set. */
 export interface Asker {
   readonly server: { readonly redirect: RedirectMode; readonly info: NodeInfo };
-  readonly handshake?: Handshake;
+  readonly handshake?: SentinelHandshake;
   readonly libraryName?: string;
 }
 
