@@ -65,7 +65,6 @@ const openBackup = adminRequest({
  * Reads a part of a snapshot (`backup-rows.ts`). After the last part, the response has no value. Any node
  * passes it on to `node`.
  */
-export interface ReadBackup extends RequestOf<typeof readBackup> {}
 const readBackup = adminRequest({
   type: 81,
   feature: "backups",

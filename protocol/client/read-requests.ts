@@ -2,7 +2,7 @@
 import { ProtocolError } from "../errors.ts";
 import { shardId } from "../ids.ts";
 import { SCAN_ENTRIES_MAX, SNAPSHOT_LEASE_MS_MAX } from "../limits.ts";
-import type { ReadRequest, Ttl } from "../messages.ts";
+import type { Get, ReadRequest, Ttl } from "../messages.ts";
 import { quoteKey } from "../quote-key.ts";
 import {
   beginKeyBody,
@@ -26,59 +26,36 @@ const TTL_FORMS = ["left", "at"] as const satisfies readonly Ttl["form"][];
 /** A read of one key. */
 const KEY_READ = { access: "read", target: "key", retry: "always", needsShards: true } as const;
 
+type Codec<Request> = Pick<RequestKind<Request>, "encode" | "decode"> & {
+  readonly byteFields: { key: true };
+};
+
+/** A read whose only arguments are a key and a consistency. */
+function plainRead<Kind extends string>(
+  kind: Kind,
+): typeof KEY_READ & Codec<Omit<Get, "kind"> & { kind: Kind }> {
+  return {
+    ...KEY_READ,
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind, key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  };
+}
+
 export const READ_REQUESTS = {
-  get: {
-    type: 16,
-    ...KEY_READ,
-    byteFields: { key: true },
-    encode(writer, request) {
-      beginKeyBody(writer, 2, request);
-      encodeKey(writer, request.key);
-      encodeConsistency(writer, request.consistency);
-      endKeyBody(writer, request);
-    },
-    decode(reader) {
-      const more = expectKeyBody(reader, 2);
-      const key = decodeKey(reader);
-      const consistency = decodeConsistency(reader);
-      return { kind: "get", key, consistency, keyspace: decodeKeyspace(reader, more) };
-    },
-  },
-  getWithRevision: {
-    type: 23,
-    ...KEY_READ,
-    feature: "effects",
-    byteFields: { key: true },
-    encode(writer, request) {
-      beginKeyBody(writer, 2, request);
-      encodeKey(writer, request.key);
-      encodeConsistency(writer, request.consistency);
-      endKeyBody(writer, request);
-    },
-    decode(reader) {
-      const more = expectKeyBody(reader, 2);
-      const key = decodeKey(reader);
-      const consistency = decodeConsistency(reader);
-      return { kind: "getWithRevision", key, consistency, keyspace: decodeKeyspace(reader, more) };
-    },
-  },
-  exists: {
-    type: 17,
-    ...KEY_READ,
-    byteFields: { key: true },
-    encode(writer, request) {
-      beginKeyBody(writer, 2, request);
-      encodeKey(writer, request.key);
-      encodeConsistency(writer, request.consistency);
-      endKeyBody(writer, request);
-    },
-    decode(reader) {
-      const more = expectKeyBody(reader, 2);
-      const key = decodeKey(reader);
-      const consistency = decodeConsistency(reader);
-      return { kind: "exists", key, consistency, keyspace: decodeKeyspace(reader, more) };
-    },
-  },
+  get: { type: 16, ...plainRead("get") },
+  getWithRevision: { type: 23, feature: "effects", ...plainRead("getWithRevision") },
+  exists: { type: 17, ...plainRead("exists") },
   scan: {
     type: 18,
     access: "read",
@@ -187,23 +164,7 @@ export const READ_REQUESTS = {
       return { kind: "ttl", key, form, consistency, keyspace: decodeKeyspace(reader, more) };
     },
   },
-  explain: {
-    type: 20,
-    ...KEY_READ,
-    byteFields: { key: true },
-    encode(writer, request) {
-      beginKeyBody(writer, 2, request);
-      encodeKey(writer, request.key);
-      encodeConsistency(writer, request.consistency);
-      endKeyBody(writer, request);
-    },
-    decode(reader) {
-      const more = expectKeyBody(reader, 2);
-      const key = decodeKey(reader);
-      const consistency = decodeConsistency(reader);
-      return { kind: "explain", key, consistency, keyspace: decodeKeyspace(reader, more) };
-    },
-  },
+  explain: { type: 20, ...plainRead("explain") },
   query: {
     type: 43,
     ...KEY_READ,

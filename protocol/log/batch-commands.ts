@@ -48,7 +48,6 @@ export function revisionOfId(id: number): number {
 }
 
 /** Locks in one keyspace of one shard: the results of `lockHashOf`, or `undefined` for all keys. */
-export interface KeyspaceLocks extends ValueOf<typeof KEYSPACE_LOCKS> {}
 const KEYSPACE_LOCKS = tupleOf({
   shard: SHARD,
   keyspace: orNil(KEYSPACE),

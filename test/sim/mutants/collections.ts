@@ -25,7 +25,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
       {
         find: "if (remembered !== undefined) return remembered;",
         replace: `if (remembered !== undefined && request.kind === "call" && pipelineOf(request).ticket)
-          return this.#execute(request, NO_SESSION, batch);
+          return this.#executeOnce(request, NO_SESSION, batch);
         if (remembered !== undefined) return remembered;`,
       },
     ],
