@@ -72,7 +72,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "replica-set-shrinks-while-its-new-member-waits":
       "no replica is removed while a new one waits for its turn, and silent",
     "only-holder-of-a-shard-is-not-waited-for":
-      "a removed node that may hold the only replica of a shard is waited for",
+      "a removed node that may hold the only replica of a group is waited for",
   },
   "src/leaderless/core/record.test.ts": {
     "concurrent-value-is-taken-for-a-replaced-one":
