@@ -3,6 +3,7 @@ import { verifyBackup } from "../../src/backup/format/verify.ts";
 import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { backupJob, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
+import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
@@ -36,8 +37,12 @@ test("a backup survives a split and the loss of the node that serves it, and kee
   store.beforeWrite(async (_name, writes) => {
     await transfer();
     if (writes !== 1 || lost !== undefined) return;
-    const { leader } = (await client.topology()).shards[0]!;
-    lost = nodes[Number(leader!.slice(1)) - 1]!;
+    const leader = await eventually(
+      "shard 0 has a leader",
+      15_000,
+      async () => (await client.topology()).shards[0]!.leader ?? undefined,
+    );
+    lost = nodes[Number(leader.slice(1)) - 1]!;
     await client.splitGroup(2);
     await lost.node.stop();
   });

@@ -90,8 +90,12 @@ test("the archive has each write after the snapshot once, across a split, a fail
   await client.splitGroup(1);
   await write();
   const [roundThen, thenMs] = [round, await moment()];
-  const { leader } = (await client.topology()).shards[0]!;
-  await nodes.splice(Number(leader!.slice(1)) - 1, 1)[0]!.node.stop();
+  const leader = await eventually(
+    "shard 0 has a leader",
+    WAIT_MS,
+    async () => (await client.topology()).shards[0]!.leader ?? undefined,
+  );
+  await nodes.splice(Number(leader.slice(1)) - 1, 1)[0]!.node.stop();
   await write();
   await first.stop();
   await write();
