@@ -4,7 +4,7 @@
  *
  * Node and Bun add the functions that wait for a promise to the stack of an error, at no cost for calls that
  * succeed. But Bun leaves out the top level of a module. So there the stack is also taken when a call starts,
- * which costs about 0.3 µs: only for a call while no other is under way.
+ * which costs about 0.3 µs: only if no other call is in progress.
  */
 import type { FlotillaError } from "./errors.ts";
 

@@ -244,7 +244,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Fetches the topology, or joins a fetch that is under way. Rejects if no node answers in time with a
+   * Fetches the topology, or joins a fetch in progress. Rejects if no node answers in time with a
    * topology that has shards.
    */
   refresh(): Promise<void> {
@@ -272,7 +272,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.nextAddress(this.#topology.addresses.some(isProven) ? isProven : isUsable);
   }
 
-  /** Closes all connections. Requests under way fail. */
+  /** Closes all connections. Requests in flight fail. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

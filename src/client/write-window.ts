@@ -4,7 +4,7 @@ import type { PendingRequest } from "./pending-request.ts";
 const UNDER_WAY_MAX = 256;
 
 /**
- * Bounds how many writes to a shard's leaderless keyspaces are under way. The others wait here: a node
+ * Limits the writes in flight to a shard's leaderless keyspaces. The others wait here: a node
  * refuses what reaches it long after it was sent (`protocol/client/causal-clock.ts`), and so would refuse the
  * last ones of very many.
  */

@@ -181,7 +181,7 @@ export class Repair {
 
   /**
    * How the last complete repair of a shard stands to the time `sinceMs`: `done` if it began then or later.
-   * Otherwise one begins, unless one is under way. `incomplete`: the last one since then has missed a
+   * Otherwise one begins, unless one is running. `incomplete`: the last one since then has missed a
    * replica.
    */
   outcomeSince(shard: ShardId, sinceMs: number): "done" | "running" | "incomplete" {

@@ -4,7 +4,7 @@
  * is an exclusive or, it does not matter that the reading comes later.
  *
  * A tree is as deep as the number of its records needs, so that a thousand small shards take little memory.
- * One that has become too small is built anew.
+ * A tree that has become too small is rebuilt.
  */
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
@@ -87,7 +87,7 @@ export class ShardTrees {
     }
   }
 
-  /** Forgets a tree, or all of them: it is built anew when it is needed. */
+  /** Forgets a tree, or all of them: it is rebuilt when it is needed. */
   drop(shard?: ShardId): void {
     if (shard === undefined) this.#trees.clear();
     else this.#trees.delete(shard);

@@ -103,7 +103,7 @@ export function createLeaderlessMode(
 }
 
 /**
- * The members of a shard's group by this node's replica of it. They are computed anew only when they have
+ * The members of a shard's group by this node's replica of it. They are recomputed only when they have
  * changed. The latest ones in the log count, applied or not: after a start, a replica applies nothing before
  * it hears from a leader, and leaderless keyspaces need none.
  */

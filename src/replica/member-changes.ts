@@ -47,7 +47,7 @@ export class MemberChanges {
     if (isReached && !isJoint(members)) return false;
     // A membership change needs responses from the members, and a quiescent group exchanges no messages.
     this.#core.wake();
-    // A change is under way, and Raft completes it by itself (Raft §6), so only wait.
+    // A change is in progress, and Raft completes it by itself (Raft §6), so only wait.
     if (isJoint(members)) return true;
     const next = membersTowards(members, desired, (node) => this.#mayVote(node));
     if (next === undefined || this.#yieldsTo(next.voters, declining)) return true;

@@ -46,7 +46,7 @@ export class LogFlusher {
   readonly #disk: SlowDiskDetector;
   /** The replicas that have added to the log since the last flush began. */
   #gathered = new Set<Replica>();
-  /** The replicas of the flush under way. */
+  /** The replicas of the flush in progress. */
   #flushing: Set<Replica> | undefined;
   /** Replicas with queued writes, which they propose when the current flush ends. */
   readonly #waitingToPropose = new Set<Replica>();
@@ -87,7 +87,7 @@ export class LogFlusher {
     this.#waitingToPropose.delete(replica);
   }
 
-  /** Begins a flush if there is something to write and none is under way. */
+  /** Begins a flush if there is something to write and none is in progress. */
   flush(): void {
     if (this.#flushing !== undefined || !this.#deps.logStore.hasGathered) return;
     this.#flushing = this.#gathered;

@@ -159,7 +159,7 @@ class LogRecovery {
    *
    * Entries are missing where old segments were deleted. The compaction point that allowed it usually comes
    * later in the log: until then the group's log begins in term 0. An entry behind such a gap may also be
-   * obsolete, because a later one overwrites the log from within the gap. Then the log begins anew there, and
+   * obsolete, because a later one overwrites the log from within the gap. Then the log restarts there, and
    * its compaction point may have come before.
    */
   #replayInto(segment: Segment): ItemVisitor {

@@ -12,7 +12,7 @@ export interface LogWrite {
 
 /**
  * A group's log writes that are not durable yet: those gathered since the last flush began, and those in the
- * flush under way.
+ * flush in progress.
  */
 export class LogWrites {
   #gathered: LogWrite | undefined;
