@@ -319,7 +319,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "long-collection-leaves-pages": "the deletion of a long collection",
   },
   "src/storage/compaction/compaction-job.test.ts": {
-    "tombstone-is-dropped-too-early": "a flush or a merge changes no answer, at any snapshot and any time",
+    "tombstone-is-dropped-too-early": "an expired value still hides older versions",
   },
   "src/storage/compaction/garbage-timer.test.ts": {
     "range-delete-is-forgotten": "an idle store gives its space back soon after all ranges are deleted",

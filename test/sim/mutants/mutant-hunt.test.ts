@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { mutant } from "./mutant.ts";
 import { type Hunt, huntMutants } from "./mutant-hunt.ts";
+import { MutantTree } from "./mutant-tree.ts";
 
 const QUORUM = "src/raft/quorum.ts";
 const MAJORITY = "return (voters >> 1) + 1;";
@@ -33,6 +34,13 @@ test("a bug counts as caught only if its detector fails because of it", async ()
     [false, expect.stringContaining('no test "no such test"')],
     [false, expect.stringContaining("it also fails without the bug")],
   ]);
+});
+
+test("a property test in the copy of the tree uses the seed of the hunt", async () => {
+  using tree = new MutantTree();
+  using _bug = tree.plant(mutant("unsorted", QUORUM, "while (at > 0 &&", "while (at < 0 &&"));
+  const failure = await tree.test(DETECTOR.file, "a majority has reached the result", 7);
+  expect(failure?.problem).toContain("{ seed: 7,");
 });
 
 test("an invalid argument is reported in one line", async () => {

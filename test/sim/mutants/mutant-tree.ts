@@ -6,7 +6,8 @@ import type { SimulationOptions } from "../runs/options.ts";
 import { type Mutant, plant } from "./mutant.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const PARTS = ["src", "protocol", "test", "package.json", "tsconfig.json"];
+/** Without `bunfig.toml`, fast-check would ignore `SEED`. */
+const PARTS = ["src", "protocol", "test", "package.json", "tsconfig.json", "bunfig.toml"];
 const TEST_MS_MAX = 120_000;
 
 /** A run or a test that has failed. */
