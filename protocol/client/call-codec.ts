@@ -15,8 +15,8 @@ export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipel
 /** Consecutive commands of one connection. */
 export interface Pipeline {
   /**
-   * The name of the connection's keyspace ("0" for the default one), or `undefined` if the request names no
-   * keyspace.
+   * The name of the connection's keyspace ("0" for the default one), or `undefined` if the sender has
+   * omitted the name.
    */
   readonly database: string | undefined;
   /**

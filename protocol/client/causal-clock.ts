@@ -14,11 +14,11 @@ import type { ClientRequest, ClientResponse } from "../messages.ts";
 /** A clock value counts _moments_ since the Unix epoch. One millisecond has this many moments. */
 export const MOMENTS_PER_MS = 2048;
 /**
- * How long a write may take to reach a replica.
+ * How long a write may take to reach a replica, before `limitAt` multiplies it by `patience`.
  *
- * A client that gives up on a write moves its logical clock up to this far ahead of real time, and the nodes
- * adopt that clock value. So keep this value far below the clock skew that nodes tolerate (`AHEAD_MS_MAX`, 10
- * s).
+ * A client that gives up on a write moves its logical clock up to that product ahead of real time, and the
+ * nodes adopt that clock value. So keep this value far below the clock skew that nodes tolerate
+ * (`AHEAD_MS_MAX`, 10 s).
  */
 const ATTEMPT_MS = 1_000;
 /**

@@ -31,9 +31,9 @@ export function coordinated<Request extends { readonly kind: AtomicRequest["kind
 }
 
 /**
- * The coordinator stops adding steps to a batch once the batch's log record would have about this many bytes.
- * More steps would lock their keys in vain, because their writes would not fit into the record. The same
- * limit applies to a pipeline that is sent to the coordinator.
+ * The coordinator stops adding requests to a batch once the batch's log record would have about this many
+ * bytes. More requests would lock their keys in vain, because their writes would not fit into the record. The
+ * same limit applies to a pipeline that is sent to the coordinator.
  */
 export const BATCH_WEIGHT_MAX = 512 * 1024;
 const KEY_WEIGHT = 80;

@@ -9,8 +9,8 @@ import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
 import { KEYSPACE_ID_MAX } from "../limits.ts";
 
 /**
- * One change of stored data. Each `kind` is named after the method of `Transaction` that makes it. `splice`,
- * `setDeadline` and `editPage` require their key or page to exist.
+ * One change of stored data. Each `kind` except `deletePages` is named after the method of `Transaction` that
+ * makes it. `splice`, `setDeadline` and `editPage` require their key or page to exist.
  */
 export type Mutation = KeyMutation | PageMutation | (InShard & { readonly kind: "clear" });
 

@@ -60,14 +60,14 @@ const MESSAGE_TYPES = {
 
 const ENTRY_KINDS = ["noop", "commands", "config"] as const satisfies readonly Entry["kind"][];
 
-/** Writes the first frame of each side of a peer connection. */
+/** Writes the frame with which each side of a peer connection introduces itself. */
 export function encodeHello(writer: ByteWriter, hello: PeerHello): void {
   const mark = beginFrame(writer, PEER_TYPES.hello, 0, 0);
   writer.append(encodeObject(hello));
   endFrame(writer, mark);
 }
 
-/** Decodes the first frame that a peer sends. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE). */
+/** Decodes a peer's hello. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE). */
 export function decodeHello(frame: Frame): PeerHello {
   if (frame.body.length > HELLO_BYTES_MAX) {
     throw new ProtocolError(
@@ -90,8 +90,8 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
 }
 
 /**
- * A flag of pings and bundles: the sender does not want to lead, because its disk is slow or it is about to
- * stop.
+ * A flag of pings and bundles: the sender does not want to lead, because its disk is slow or full or it is
+ * about to stop.
  */
 export const FLAG_DECLINES = 1;
 
@@ -231,7 +231,7 @@ export function appendMessage(
 }
 
 /**
- * Calls `visit` for each message of a bundle, in order. The data of entries are views of the frame's body.
+ * Calls `visit` for each message of a bundle, in order. The data of entries may be views of the frame's body.
  * Throws `ProtocolError` (BAD_REQUEST) at the first malformed message, after visiting the messages before it.
  */
 export function decodeBundle(

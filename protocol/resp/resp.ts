@@ -65,8 +65,9 @@ const JOINED_BYTES_MAX = 4 * 1024;
 /** When an incomplete command moves to a larger buffer, that buffer has at least this much free space. */
 const ROOM_BYTES = 16 * 1024;
 /**
- * The buffer for a long argument is allocated in full once this fraction of the argument has arrived. Until
- * then the buffer grows gradually, so that a client cannot reserve much memory just by announcing a length.
+ * The buffer for a long argument is allocated in full once this fraction of the command, up to the end of
+ * that argument, has arrived. Until then the buffer grows gradually, so that a client cannot reserve much
+ * memory just by announcing a length.
  */
 const ARRIVED_PART = 1 / 20;
 

@@ -764,8 +764,9 @@ export class Client {
    * Recovers `groups` after they have lost their majority. The replica on the node at `address` becomes the
    * only member of each group, and the nodes in `lost` are excluded permanently.
    *
-   * A group's id is its first shard plus 1, and the system group has the id 0. Prefer `cli recover`, which
-   * chooses the arguments so that no surviving data is lost.
+   * `groups` lists every shard to recover as its number plus 1, and the system group as 0.
+   *
+   * Prefer `cli recover`, which chooses the arguments so that no surviving data is lost.
    */
   recover(address: string, lost: readonly NodeId[], groups: readonly number[]): Promise<boolean> {
     return this.#runner.run({ kind: "recover", lost, groups: groups.map(groupId) }, BOOLEAN, { address });

@@ -309,7 +309,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#retryLater(pending);
     } else if (response.kind === pending.answer.kind) {
       this.#settle(pending);
-      // Add the node's address to a snapshot, because the snapshot's pages must be requested from that node.
+      // Replace a snapshot's address, so that its pages take the same route as the request that opened it.
       pending.resolve(
         pending.answer.pick(response.kind === "snapshot" ? { ...response, address } : response),
       );

@@ -67,7 +67,10 @@ const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
-/** Requests that are allowed without a user, because they touch no keys. */
+/**
+ * Requests that need no caller, because the server sends them for itself or for a command that it has
+ * checked. They touch no keys.
+ */
 const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
   "topology",
   "status",
@@ -234,7 +237,7 @@ export class AccessControl implements Access {
    * Wraps `handler` for client connections, so that requests without a user are refused. Otherwise
    * `authorize` would take them for requests from another node, and allow them.
    *
-   * No user is needed for `HARMLESS` requests, or while access control is off.
+   * No caller is needed for `HARMLESS` requests, or while access control is off.
    */
   forClients(handler: RequestHandler): RequestHandler {
     return {
