@@ -25,7 +25,7 @@ import { Misses } from "./misses.ts";
 import { ReplayedClock } from "./replayed-clock.ts";
 import type { PendingRequest } from "./request-queue.ts";
 
-/** A request whose keyspace is at its size limit is retried after this time. */
+/** A request whose keyspace must evict keys first is retried after this time. */
 const ROOM_RETRY_MS = 10;
 
 /** One execution of a request. It sees the writes of the requests before it in the batch. */
@@ -73,7 +73,7 @@ const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 const MUTATION_BYTES = 80;
 /**
  * A client that blocks, as in BLPOP, adds to the size of the commit. The estimate is `WAIT_BYTES`, plus its
- * key, plus `CHARACTER_BYTES` per character of the user name and the node name.
+ * key and its `queue`, plus `CHARACTER_BYTES` per character of the user name and the node name.
  */
 const WAIT_BYTES = 128;
 const CHARACTER_BYTES = 3;

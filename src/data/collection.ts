@@ -87,7 +87,7 @@ export class Collection {
     return this.#transaction.work;
   }
 
-  /** Limits this collection's cache to `pagesMax` pages, not counting pages with unsaved changes. */
+  /** Limits this collection's cache to `pagesMax` pages. Has no effect in a read-write transaction. */
   limitCache(pagesMax: number): void {
     this.#pages.cleanPagesMax = pagesMax;
   }

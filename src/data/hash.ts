@@ -27,8 +27,8 @@ export const FIELDS_EXPIRED = "hexpired";
 const BY_FIELD = Uint8Array.of(0x80);
 const BY_DEADLINE = Uint8Array.of(0x81);
 /**
- * If a hash with field deadlines has at most this many bytes, a single HSCAN returns all its fields. Redis
- * does the same for small hashes, and programs rely on that.
+ * If a hash with field deadlines has at most this many bytes and `COMPACT_FIELDS_MAX` fields, a single HSCAN
+ * returns all its fields. Redis does the same for small hashes, and programs rely on that.
  */
 const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
 /**

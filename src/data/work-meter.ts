@@ -21,7 +21,7 @@ export interface Work {
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
   /**
-   * Counts an item inserted into a sorted collection. Each item raises the command's CPU limit a little, so
+   * Counts an item inserted into a sorted tree. Each item raises the command's CPU limit a little, so
    * that a huge ZADD can finish.
    */
   addedItem(): void;
@@ -89,8 +89,8 @@ class Measurement {
 export class WorkMeter implements Work {
   readonly keepAlive: () => void;
   /**
-   * The total running time of finished commands. A caller can compare two readings to detect slow commands
-   * without reading a clock.
+   * The sum of `elapsedMs` of all finished measurements. A caller can compare two readings to detect slow
+   * commands without reading a clock.
    */
   measuredMs = 0;
   readonly #clock: WorkClock;
@@ -228,7 +228,7 @@ export class WorkMeter implements Work {
     return commandCpuMs + Math.min(items * ITEM_CPU_MS, commandCpuMs * ITEMS_SHARE_MAX);
   }
 
-  /** The CPU time of the node so far. */
+  /** The CPU time of this thread so far. */
   cpuMs(): number {
     return this.#clock.cpuMs?.() ?? this.#clock.nowMs();
   }

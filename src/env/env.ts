@@ -1,6 +1,6 @@
 /**
- * The interfaces to the outside world: time, randomness, files, the network and threads. Only `bin/node.ts`
- * and the benchmarks build the real ones. Tests supply simulated ones, so the code that ships runs under a
+ * The interfaces to the outside world: time, randomness, files, the network and threads. Entry points such as
+ * `src/bin/run-node.ts` build the real ones. Tests supply simulated ones, so the code that ships runs under a
  * virtual clock, on a lossy network and on disks that lose unsynced writes.
  */
 import { FatalError } from "../lib/fatal-error.ts";
@@ -39,8 +39,8 @@ export interface MachineLimits {
 }
 
 /**
- * Clocks and timers. Durations use the monotonic clock. The wall clock is only for human-readable output and
- * for the timestamps of log entries.
+ * Clocks and timers. Durations use the monotonic clock. The wall clock is for timestamps, such as those of
+ * log entries.
  */
 export interface Clock {
   /** Milliseconds, with a fraction, on a clock that never goes back. Only differences have a meaning. */

@@ -82,7 +82,7 @@ export class PlacementDriver {
   /** By group: the proposal that is not applied yet. */
   readonly #proposed = new Map<number, Proposal>();
   #needed: { readonly nodes: string; readonly moves: readonly Move[] } | undefined;
-  /** The input of the last turn, if that turn found nothing to do. */
+  /** The input of the last tick, if that tick found nothing to do. */
   #restingState: string | undefined;
   #groupCount = 0;
   /** Since when splits have been due without one succeeding. */
@@ -137,7 +137,7 @@ export class PlacementDriver {
     return !isSplitting && this.#needed?.moves.length === 0 && !groups.some(isMoving);
   }
 
-  /** Makes the next turn plan again, even if nothing has changed. */
+  /** Makes the next tick plan again, even if nothing has changed. */
   reconsider(): void {
     this.#needed = undefined;
     this.#restingState = undefined;

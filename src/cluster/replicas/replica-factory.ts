@@ -54,7 +54,7 @@ export interface ReplicasDependencies {
   readonly initialMembers: readonly NodeId[];
   readonly timings: NodeTimings;
   readonly replication: ReplicationLimits;
-  /** The maximum length of a group's queue of writes, and of its queue of reads. */
+  /** The maximum number of waiting writes of a group, and of waiting reads for each of its shards. */
   readonly waitingRequestsMax: number;
   readonly snapshots: SnapshotSizes;
   readonly feedSizes: FeedSizes;

@@ -1,6 +1,6 @@
 /**
  * HyperLogLogs, which are strings with the same bytes as in Redis. The one difference: counting is a read, so
- * it uses a cached cardinality but never stores one.
+ * it uses a cached cardinality but stores one only during an import.
  *
  * The functions throw `NotASketch` or `CorruptSketch` before they write.
  */

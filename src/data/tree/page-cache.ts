@@ -16,7 +16,8 @@ export const CLEAN_PAGES_MAX = 1024;
 export class PageCache {
   readonly usage: PageUsage;
   /**
-   * In a read-only command, the cache is emptied whenever it reaches this many pages. Writes have no limit.
+   * In a read-only transaction, the cache is emptied whenever it reaches this many pages. In a read-write
+   * one, `KeptPages` limits the unchanged pages instead.
    */
   cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
@@ -78,7 +79,7 @@ export class PageCache {
     this.#free(page.number);
   }
 
-  /** The caller owns the result. */
+  /** The result stays valid, and must not be modified. */
   loadOverflow(number: number): Uint8Array {
     const cached = this.#dirty?.get(number);
     if (!(cached instanceof Uint8Array))
