@@ -60,7 +60,7 @@ export function placeOfRecord(engineKey: Uint8Array): Place {
 
 export const ALL_RECORDS = Uint8Array.of(RECORD);
 
-/** Everything that is kept by shard. */
+/** The key ranges that are deleted when a shard's data is cleared. */
 export function spansOfShard(
   shard: ShardId,
 ): readonly { readonly gte: Uint8Array; readonly lt: Uint8Array }[] {
@@ -94,7 +94,7 @@ export function deadBefore(
 
 export const ALL_DEAD = Uint8Array.of(DEAD);
 
-/** Behind all dead records of a shard. */
+/** A key that sorts after all dead records of a shard. */
 export function endOfDead(shard: ShardId): Uint8Array {
   return ofShard(DEAD, shard + 1);
 }

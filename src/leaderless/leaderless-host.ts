@@ -85,7 +85,7 @@ const TICK_MS = 100;
 const IDS_PER_MS = 1000;
 const IDS = 2 ** 30;
 const NO_VERSION = logIndex(0);
-/** When a full disk has refused to delete the data of dropped keyspaces. */
+/** The delay before retrying a deletion of dropped keyspaces' data that a full disk has refused. */
 const DELETION_RETRY_MS = 5_000;
 
 export class LeaderlessHost {
@@ -291,7 +291,7 @@ export class LeaderlessHost {
     this.#isStopped = true;
   }
 
-  /** A clock whose callbacks do not come after `stop`: repairs and scans may be under way. */
+  /** A clock whose callbacks do not come after `stop`: repairs and scans may still be running. */
   #clockUntilStop(clock: Clock): Clock {
     const untilStop = (callback: () => void) => () => {
       if (!this.#isStopped) callback();

@@ -16,7 +16,10 @@ export interface Place {
   readonly key: Uint8Array;
 }
 
-/** `membership`: the replica knows other replicas of the shard. `readOnly`: its disk is full. */
+/**
+ * `membership`: the node knows a different configuration of the shard, or has no usable replica of it.
+ * `readOnly`: its disk is full.
+ */
 const REASONS = ["membership", "readOnly"] as const;
 export type RefusalReason = (typeof REASONS)[number];
 

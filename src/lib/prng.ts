@@ -1,6 +1,6 @@
 /**
- * A source of randomness that the simulator can seed, so that a run can be replayed. It is not suitable for
- * secrets.
+ * A source of randomness that the simulator can seed, so that a run can be replayed. A real node uses
+ * `systemRandom`, which is suitable for secrets.
  */
 export interface Random {
   /** A random integer in [0, bound), for 1 ≤ bound ≤ 2^32. */
@@ -11,7 +11,7 @@ export interface Random {
 
 /**
  * A small seeded generator (sfc32 state, seeding like splitmix). The same seed gives the same sequence on
- * every machine. For tests, the load generator and the simulator; not for secrets.
+ * every machine. It is not suitable for secrets.
  */
 export function seededRandom(seed: number): Random {
   let a = seed >>> 0;

@@ -3,8 +3,8 @@ import type { ServerLimits } from "./limits.ts";
 
 /**
  * Bounds the memory for replies that the other side of a connection has not read. Above `replyBytesPause`
- * unread bytes, the node stops reading requests. It closes the connection above `replyBytesMax`, or if the
- * other side reads nothing for `unreadReplyMsMax`.
+ * unread bytes, the node stops handling a client's requests (but not a peer's). It closes the connection
+ * above `replyBytesMax`, or if the other side reads nothing for `unreadReplyMsMax`.
  */
 export class Backpressure {
   readonly #connection: Connection;

@@ -131,7 +131,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #isHeld = false;
   /** Whether the input holds no complete request. */
   #needsBytes = true;
-  /** The bytes of requests that were received but cannot be handled yet, as last reported to `ReadAhead`. */
+  /** The bytes of waiting requests in excess of `replyBytesPause`, as last reported to `ReadAhead`. */
   #aheadBytes = 0;
 
   constructor(

@@ -273,6 +273,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
    *
    * 1. For the first hello, sends a challenge and returns `true`. The caller must not admit the peer yet.
    * 2. For the second hello, checks the peer's answer to the challenge and returns `false`.
+   *
+   * If either node has no secret, returns `false` at once, and the peer stays unproven.
    */
   #mustChallenge({ node, challenge, proof }: PeerHello): boolean {
     const { env, secrets, self } = this.#deps;

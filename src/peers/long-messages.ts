@@ -9,8 +9,8 @@ export const LONG_BYTES = 256 * 1024;
 const PART_BYTES = 128 * 1024;
 
 /**
- * Identifies a sequence of messages that must stay in order: the appends of one group, or all forwarded
- * requests.
+ * Identifies a sequence of messages that must stay in order: the non-empty appends of one group, or all
+ * forwarded requests.
  */
 export type MessageStream = GroupId | "forwards";
 
@@ -39,8 +39,8 @@ export class LongMessages {
   }
 
   /**
-   * Whether a message of `stream` is waiting here. If so, even short messages of that stream must queue
-   * behind it, to stay in order.
+   * Whether a message of `stream` was added since this queue was last empty. If so, even short messages of
+   * that stream must queue here, to stay in order.
    */
   holds(stream: MessageStream): boolean {
     return this.#streams.has(stream);

@@ -22,7 +22,7 @@ export interface LeaderCandidate {
   readonly id: NodeId;
   /** Its relative capacity, above 0. */
   readonly weight: number;
-  /** False for a node that is draining, suspected or slow: it leads only if no other voter can. */
+  /** False for a node that is leaving or lost. Such a node is never chosen. */
   readonly mayLead: boolean;
 }
 

@@ -157,7 +157,8 @@ export class Election {
 
   /**
    * Handles a broken connection to `node`. If `node` is the leader, it is probably dead, so this node
-   * shortens its election timeout. Each voter picks a different timeout, to avoid a split vote.
+   * shortens its election timeout. To avoid a split vote, the voters campaign one after another, the first
+   * one at once.
    *
    * With leases, nothing happens, because the voters have promised to wait for a full election timeout.
    */
@@ -278,7 +279,7 @@ export class Election {
   /** Handles a vote request of this term or a later one. */
   onVoteRequest(request: VoteRequest): void {
     // Ignore candidates while the leader seems alive. Otherwise one node with a broken link could depose a
-    // working leader. A refusal would be useless, because a candidate discards replies from a lower term.
+    // working leader.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
     if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;

@@ -177,7 +177,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last index up to `index` whose term is at most `maxTerm`, but at least `firstIndex - 1`.
+   * Returns the last index up to `index` whose term is at most `maxTerm`, or is unknown because of
+   * compaction.
    *
    * After a rejected append, this skips entries that cannot match the other node's log (Raft §5.3). For
    * example, if the other log has term 4 at index 9, no entry of term 5 or more up to index 9 can match.
@@ -206,7 +207,7 @@ export class RaftLog {
   /**
    * Discards the whole log, and continues after a snapshot from the leader. The snapshot must be newer than
    * the commit index. It counts as durable at once, because the replica finishes installing it before it
-   * writes or sends anything else.
+   * carries out the rest of the `Output`.
    */
   install({ index, lastTerm, membership }: ReceivedSnapshot): void {
     assert(

@@ -1,6 +1,6 @@
 /**
  * A hybrid logical clock (Kulkarni et al. 2014): it follows the wall clock, never goes back, and is always
- * ahead of every timestamp that it has seen. A write that follows another one, as its client saw it, so gets
+ * ahead of every timestamp that it has seen. So a write that follows another one, as its client saw it, gets
  * the later timestamp even if it is coordinated by a node whose clock is behind.
  *
  * A wrong clock does little harm. A timestamp from further ahead than `AHEAD_MS_MAX` does not move the clock:
@@ -15,8 +15,8 @@ import { msOf, NO_TIMESTAMP, type Timestamp, timestampAt } from "./version.ts";
 /** How far ahead of this node's time a timestamp may be that moves the clock. */
 export const AHEAD_MS_MAX = 10_000;
 /**
- * How much is reserved at a time: less than others accept, since a restarted node begins behind its
- * reservation.
+ * How far ahead timestamps are reserved. This is less than `AHEAD_MS_MAX`, because a restarted node's clock
+ * begins at the end of its reservation, and other nodes must accept its timestamps.
  */
 const RESERVATION_MS = 4_000;
 

@@ -1,8 +1,8 @@
 /**
  * Keys that keep concurrent values, called siblings (Dynamo §4.4). A client reads all siblings together with
  * a context, which is a version vector (`version.ts`) of the writes that it has seen. It passes the context
- * to its next write, which replaces exactly the values that the context covers. A write without a context
- * replaces nothing.
+ * to its next write, which replaces exactly the values that the context covers. An empty context replaces
+ * nothing. `changes.ts` chooses the context of a write that has none.
  *
  * For example, two clients read `apple` with the context [n1: 1]. One writes `milk` through n1, and the other
  * writes `pear` through n2. Each write replaces `apple`, but neither context covers the other write, so a
