@@ -281,8 +281,8 @@ export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[]
 }
 
 /**
- * Whether the command only overwrites or deletes the keys of `spec`, as DEL and a plain SET do. The
- * coordinator need not fetch the values of such keys.
+ * Whether the command only overwrites, deletes or asks about the keys of `spec`, as a plain SET, DEL and
+ * EXISTS do. The coordinator need not fetch the values of such keys in advance.
  */
 export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args: Arguments): boolean {
   const use = row.keyUse?.(args) ?? useOf(spec);

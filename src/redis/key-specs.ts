@@ -4,8 +4,8 @@ import { type Arguments, optionName, parseCount } from "./arguments.ts";
 
 export interface KeySpec {
   /**
-   * The index of the first key, or of the argument at which the search for `keyword` begins. The command's
-   * name has index 0.
+   * The index of the first key, of the count that precedes the keys, or of the argument at which the search
+   * for `keyword` begins. The command's name has index 0.
    */
   readonly first: number;
   /** The keys begin after this word, such as STREAMS in XREAD. */

@@ -113,7 +113,7 @@ export class AppliedState {
 
   /**
    * Encodes the `GroupMeta` that the engine must store with the data. The bytes are valid until the next
-   * call.
+   * call of `encodeObject`.
    */
   meta(): Uint8Array {
     return encodeMeta({

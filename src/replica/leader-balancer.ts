@@ -75,8 +75,8 @@ export class LeaderBalancer {
   }
 
   /**
-   * Stops the balancer from undoing an operator's transfer of leadership to this node. The hold ends after
-   * `HELD_MS`, or when the group's preferred voter disconnects.
+   * Stops the balancer from interfering with an operator's transfer of leadership to or from this node. The
+   * hold ends after `HELD_MS`, or when the group's preferred voter disconnects.
    */
   hold(replica: Replica, nowMs: number): void {
     this.#held.set(replica, nowMs + HELD_MS);

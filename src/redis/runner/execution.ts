@@ -255,7 +255,8 @@ export class Execution implements Environment, ScriptCaller {
       // A step that needs data from the disk is normally rolled back and run again. To allow that, a Lua
       // function must first save its library's variables, which is expensive. So there are two cases:
       // - Recent reads have needed the disk (`isCold`): prefetch the declared keys, and save the variables.
-      // - Otherwise, avoid the cost of saving, and block on the disk in the rare case of a miss.
+      // - Otherwise, unless `discardRisk` requires saving anyway, avoid that cost, and block on the disk in
+      //   the rare case of a miss.
       if (scope.isCold) for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.#transaction.get(key);
       if (scope.misses > 0) throw new CommandError(NOT_FETCHED);
       if (scope.isCold) discardRisk ??= "low";

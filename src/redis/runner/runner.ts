@@ -313,8 +313,8 @@ export class RedisRunner implements CommandRunner {
       run.abort = this.#node.failureResponse(error);
       execution.abortStep();
       // The coordinator has lower size limits than a group. It also runs some single-group steps, to keep a
-      // connection's steps in order. So if a step is too large for the coordinator, fail the whole request,
-      // and the client's node can send the step to the step's own group.
+      // connection's steps in order. So if a step is too large for the coordinator, treat the error as an
+      // obstacle, and the client's node can send the step to the step's own group.
       const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
       if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
       this.#reply.reset();

@@ -8,7 +8,8 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
 type Keys = readonly Uint8Array[];
 
 /**
- * Checks, before a step writes anything, that this group can execute it. `keys` are all keys of the step.
+ * Checks, before a step writes anything, that this group can execute it. `keys` is the result of
+ * `keysOfStep`.
  *
  * Returns `false` if a split has moved the keys, so that the sender must route the step again. Throws
  * `DataError` if a key is locked (BLOCKED), or if no single group can execute the step (CROSS_SHARD).

@@ -8,7 +8,7 @@
  * (`prefetch.ts`), parks the request, and answers it in a second run.
  *
  * Work that cannot be rolled back prefetches first, and starts once its data is in memory: the deletion of
- * expired keys, the locks of the coordinator, and committed entries (`apply-look-ahead.ts`).
+ * expired or evicted keys, the locks of the coordinator, and committed entries (`apply-look-ahead.ts`).
  */
 import { errorResponse } from "../../../protocol/errors.ts";
 import { DiskWait } from "../../storage/table/disk-wait.ts";

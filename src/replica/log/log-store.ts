@@ -17,8 +17,8 @@
  * Each group's list of entries and their locations is in memory (`group-log.ts`), and so is the data of the
  * newest entries (`entry-cache.ts`). Older data is read from the files and checked.
  *
- * A full disk loses nothing: the same record is tried again. Any other failure is fatal, and the node must
- * stop. Damage is found and reported, never repaired (`log-recovery.ts`).
+ * A full disk or a lack of file descriptors loses nothing: the same record is tried again. Any other failure
+ * is fatal, and the node must stop. Damage is found and reported, never repaired (`log-recovery.ts`).
  *
  * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it
  * knows nothing about what entries mean. `docs/internals/formats/raft-log.md` describes the files.
@@ -223,9 +223,9 @@ export class LogStore {
   /**
    * Writes what was added before the call, and makes it durable.
    *
-   * Rejects with `ENOSPC` when the disk is full. Nothing is lost: the next call tries the same record again,
-   * without what was added since. Any other failure, such as a failed sync (`LogSyncError`), is fatal: the
-   * caller must stop the node.
+   * Rejects when the disk is full or no file can be opened (`isShortage`). Nothing is lost: the next call
+   * tries the same record again, without what was added since. Any other failure, such as a failed sync
+   * (`LogSyncError`), is fatal: the caller must stop the node.
    */
   async flush(): Promise<void> {
     const segment = this.#write();
@@ -271,8 +271,8 @@ export class LogStore {
   }
 
   /**
-   * Drops a group's entries up to and including `index`. Their effects must be durable, and no member may
-   * need them.
+   * Drops a group's entries up to and including `index`. Their effects must be durable. A member that still
+   * lacks these entries then needs a snapshot.
    */
   compact(group: GroupId, index: LogIndex): void {
     const log = this.group(group);
