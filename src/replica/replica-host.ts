@@ -107,9 +107,8 @@ const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /**
- * Followers of a quiescent group start an election if the leader's node is silent for `silentLeaderMs`. To
- * prevent that, quiescent leaders wake up and send heartbeats once a long command has blocked the event loop
- * for this fraction of that time.
+ * Once long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its
+ * quiescent replicas (`Replica.keepAlive` says why). That is well within an election timeout.
  */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */

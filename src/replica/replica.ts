@@ -98,13 +98,13 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 
 const NO_ENTRIES: readonly Entry[] = [];
 /**
- * The maximum bytes of values that applying entries may rewrite in one turn. Changing one byte of a 1 MB
- * value counts as 1 MB.
+ * A replica applies no further entries in a turn once it has rewritten this many bytes of values. Changing
+ * one byte of a 1 MB value counts as 1 MB.
  */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 /**
- * A follower stops acknowledging new entries while more than this many bytes of committed entries wait to be
- * applied. An entry has to wait if it edits a value that is still being read from the disk.
+ * A follower stops acknowledging new entries while more than this many bytes of committed entries wait for
+ * the disk. An entry has to wait if it edits a value that is still being read from the disk.
  */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /**

@@ -108,8 +108,8 @@ export class WritePacer {
 }
 
 /**
- * The pause after writing `bytes`. `strain` says how far compactions are behind, from 0 to 1. Near 1 the
- * pause grows steeply, so that a slow disk can finish a long compaction before writes must stop.
+ * The pause after writing `bytes`. `strain` says how far flushes or compactions are behind, from 0 to 1. Near
+ * 1 the pause grows steeply, so that a slow disk can finish a long compaction before writes must stop.
  */
 function pauseMsOf(bytes: number, strain: number): number {
   const share = Math.min(strain, 0.99);

@@ -4,8 +4,8 @@ import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * The disk counts as slow if one sync takes this long. It also counts as slow if most recent syncs were
-   * sluggish, which means that they took at least a quarter of this time.
+   * The disk counts as slow if one sync takes this long. It also counts as slow if most of the recent syncs
+   * were sluggish, which means that they took at least a quarter of this time.
    */
   readonly slowSyncMs: number;
   /**

@@ -155,7 +155,7 @@ export class GroupReader {
   }
 
   /**
-   * Returns the shards that the request reads in full, for example to count their keys. The request must wait
+   * Returns the shards whose keys the request lists or counts without a transaction. The request must wait
    * while any key of those shards is locked. For a watch, only the first page counts, because the later pages
    * come from a snapshot.
    */

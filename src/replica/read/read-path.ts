@@ -78,7 +78,7 @@ const PREPARATIONS_MAX = 256;
 
 /**
  * When a read needs the disk, the next reads probably do too. So the fast path, `answerAtOnce`, is then
- * skipped for this many reads, to avoid lookups that would fail and have to be repeated.
+ * skipped for this many calls, to avoid lookups that would fail and have to be repeated.
  */
 const SKIPPED_AT_ONCE = 15;
 
@@ -461,8 +461,9 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. Returns the reads that must wait for a new log entry, because their key has
-   * expired by the clock but not yet by the log time. That is checked only if `checksClockExpiry` is set.
+   * Answers or postpones reads. Returns the reads that must wait for a new log entry: they need the group
+   * pinned, or their key has expired by the clock but not yet by the log time. Expiry by the clock is checked
+   * only if `checksClockExpiry` is set.
    */
   #serve(
     reads: readonly WaitingRead[],

@@ -75,7 +75,7 @@ export class PendingSplits {
   /**
    * Whether an unapplied split moves `shard` to a child group that may have other members than this group.
    * That happens if a membership change follows the split in the log, because the child keeps the old
-   * members.
+   * members. It is also assumed for a split that is replayed after a restart.
    *
    * Leaderless keyspaces find their replicas through a group's members, so this group must then stop serving
    * `shard`.

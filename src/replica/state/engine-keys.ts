@@ -76,7 +76,8 @@ export function shardOfEngineKey(engineKey: Uint8Array): ShardId {
 }
 
 /**
- * Extracts the keyspace and the client's key from an engine key. The returned key is a view of `engineKey`.
+ * Extracts the keyspace and the client's key from the engine key of a value. The returned key is a view of
+ * `engineKey`.
  */
 export function partsOf(engineKey: Uint8Array): {
   readonly keyspace: KeyspaceId | undefined;

@@ -388,7 +388,10 @@ export class GroupData {
     return this.#buffer.reader().trace(this.engineKey(shard, keyspace, key), nowMs);
   }
 
-  /** Applies a mutation at the current revision. A splice is visible to reads only after `flushEdits`. */
+  /**
+   * Applies a mutation at the current revision. Reads see a `splice` or `setDeadline` only after
+   * `flushEdits`.
+   */
   apply(mutation: Mutation): void {
     if (!hasShard(this.#shards, mutation.shard))
       broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);

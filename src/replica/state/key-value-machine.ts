@@ -141,8 +141,8 @@ export class KeyValueMachine implements StateMachine {
       } else if (command.kind === "pin") {
         this.#isPinned = command.width === widthOf(data.shards);
       } else if (command.kind === "split") {
-        // Nothing to do here. `Replica` calls `splitOff` itself, because a split also affects the group's log
-        // and members.
+        // Nothing to do here. `Splitter` calls `splitOff` itself, because a split also affects the group's
+        // log and members.
       } else if (command.kind === "restore") {
         this.#applyRestore(command);
       } else if (command.kind === "batchCommand") {

@@ -83,7 +83,7 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** A measure of the table's memory. A session or a short response counts 1, and a long response more. */
+  /** A measure of the table's memory. A session counts 1, and a response at least 1 (`weightOf`). */
   get weight(): number {
     return this.#weight + this.#sessions.size;
   }

@@ -88,7 +88,7 @@ export interface EntryBuilder {
   /**
    * Executes a write whose session is in the shard `home`, and returns one of:
    * - A response. Even an error may depend on pending writes, so send it only once the entry is committed.
-   * - `undefined` for `openSession`, whose response is computed when the entry is applied.
+   * - `undefined` for `openSession` and legacy commands: the response is computed when the entry is applied.
    * - `LOCKED`: the write was rolled back. Run it again after locks are released.
    * - `ON_DISK` (only with `mayMiss`): the write was rolled back. Run it again once its data is loaded.
    * A successful write may also start disk reads, for the rest of its pipeline.
@@ -531,7 +531,7 @@ export class Executor implements EntryBuilder {
     transaction.scope.allowMisses(true);
     try {
       // Limit the CPU time of `transaction` and `batch` requests, which can read many large values. All other
-      // writes of the binary protocol use one key, and need no limit.
+      // writes of the binary protocol use at most one key, and need no limit.
       if (request.kind !== "transaction" && request.kind !== "batch")
         return executeWrite(transaction, request);
       return this.#deps.budget.work.measure(() => executeWrite(transaction, request));
