@@ -58,7 +58,8 @@ const DELAYED_MS = 100;
  * original order.
  *
  * A leader may reject write A but accept the later write B, for example when it abandons a leadership
- * transfer. A retry would then apply A after B. So if both may write the same key, the queue fails A.
+ * transfer. A retry would then apply A after B. So if both may write the same key, the queue fails A, unless
+ * the sender of A orders its own writes.
  *
  * When the group splits, the queue waits for the requests in flight, and is then replaced by one queue for
  * each new group.

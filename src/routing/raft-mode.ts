@@ -128,7 +128,7 @@ export class RaftMode implements Mode {
     const { host, features } = this.#deps;
     if (leadsAlone(host.replicaOf(shard))) return false;
     // Below feature level 3, a write that returns the key's old value must go without a session, because
-    // leaders reject that combination.
+    // earlier versions reject that combination.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
 

@@ -362,7 +362,8 @@ export class Router implements RequestHandler {
 
   /**
    * Scans a snapshot, which exists only on the node that opened it. That may be this node, even if it is not
-   * the leader, so look here first. If the snapshot is not here, forward the scan to the leader.
+   * the leader, so look here first. If the snapshot is not here and `routing` is `forward`, forward the scan
+   * to the leader.
    */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
     const { forwarder, snapshots } = this.#deps;

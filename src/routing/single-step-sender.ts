@@ -13,7 +13,7 @@ import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // The largest MULTI block fits into `CALL_BYTES_MAX` only without a pipeline's header. Older nodes refuse
+  // The largest MULTI block fits into `CALL_BYTES_MAX` only without a pipeline's header. Nodes refuse
   // anything larger, so send it as a single step.
   if (pipeline.bytes > CALL_BYTES_MAX) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");

@@ -1,6 +1,6 @@
 /**
  * Commands and categories of Redis 7 that a rule may name even if this node has no such command, because
- * people bring their rules from Redis. Such a rule has no effect.
+ * people bring their rules from Redis. A rule for a missing command has no effect.
  */
 const NAMES: ReadonlySet<string> = new Set(
   `

@@ -23,8 +23,8 @@ export class ClientIdentity {
   #deadlineMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Pass `true` as `isCommand` for a Redis connection. Permissions are then checked once per Redis command,
-   * and not again for each request that the command sends.
+   * Pass `true` as `isCommand` for a Redis connection. The permission to run a command is then checked once
+   * per Redis command. Its requests are still checked for their keys and keyspace.
    */
   constructor(
     access: Access,

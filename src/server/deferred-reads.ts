@@ -41,8 +41,7 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
   }
 
   /**
-   * Returns the slot (the request number) of the oldest deferred read. Slots are counted from `head`, the
-   * slot of the connection's oldest request, and wrap around to 0 after `mask`.
+   * Returns the first slot from `head` on that has a deferred read. Slots wrap around to 0 after `mask`.
    */
   first(head: number, mask: number): number {
     let best = mask;

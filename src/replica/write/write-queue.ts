@@ -138,7 +138,7 @@ export class WriteQueue {
    */
   replicatedIndex: LogIndex = INDEX_ZERO;
 
-  /** `wake` is called when data has arrived from the disk. */
+  /** `wake` is called when data has arrived from the disk, or a parked write's wait for room has ended. */
   constructor(deps: Dependencies, core: RaftCore, state: State, wake: () => void) {
     this.#parked = new ParkedWrites(wake);
     this.#expiry = new PrefetchingWork(deps.disk, wake);

@@ -94,8 +94,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   #watching = 0;
   /**
    * Each request in flight has a _request slot_: an index into the arrays below, unrelated to hash slots.
-   * `#ids` holds the id that the client chose. `#reads` holds the request if it is a read, which is repeated
-   * if its response does not fit into the output.
+   * `#ids` holds the id that the client chose. `#reads` holds the request if it is a deferrable read, which
+   * is repeated if its response does not fit into the output.
    */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];

@@ -14,7 +14,7 @@ interface GuardedCommand {
 /**
  * Turns an exception in a command's callback into that command's error reply. A callback runs later, called
  * by a replica or the event loop, which do not know the command. So commands use this class's `handler` and
- * `clock`, which wrap each callback and remember its command.
+ * `clock`, which wrap each callback and remember its command. The callbacks of `clock.timer` are not wrapped.
  */
 export class CommandGuard {
   readonly handler: RequestHandler;

@@ -301,7 +301,7 @@ export class Dispatcher implements ReplySink {
       if (!mayCoordinate && command.translate === undefined) return false;
       if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
       // The keys are in several groups, perhaps after a split that this node has not heard of. Send the
-      // command to the coordinator if possible. Otherwise divide the command into one request per shard.
+      // command to the coordinator if possible. Otherwise divide it into requests that use one shard each.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }

@@ -127,9 +127,9 @@ function spansGroups(
 }
 
 /**
- * Plans a command such as MGET or MSET whose keys span groups. The command stays atomic where possible. A
- * client that uses Redis Cluster redirects or stale reads expects no atomicity, so its command is sent as
- * separate requests (`parts`).
+ * Plans a command such as MGET or MSET whose keys span groups. The command stays atomic where possible. It is
+ * sent as separate requests (`parts`) if the client uses Redis Cluster redirects, and so expects no
+ * atomicity, or if it is a stale read.
  */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";

@@ -28,12 +28,13 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that
  * depends on a queued write. Every other command is sent directly, once no pending command conflicts with it.
- * A connection's only pending command skips the queue, and its keys are tracked only if a second command
- * arrives.
+ * A connection's only pending command skips the queue if no more input is buffered, and its keys are tracked
+ * only if a second command arrives.
  *
- * Steps across groups go through one more queue, for the coordinator. A small command that may share a key
- * with such a step joins the same queue. A larger command waits for the step's reply. A read across groups is
- * never in flight together with another read of the same key.
+ * Steps across groups go through one more queue, for the coordinator. A command that may share a key with
+ * such a step joins the same queue if `suitsCoordinator` accepts it, and otherwise waits for the step's
+ * reply. Outside that queue, a read across groups is never in flight together with another read of the same
+ * key.
  *
  * A script goes to the group of its declared keys, and from there to the coordinator if it uses keys of other
  * groups. While a script that may use such keys is pending, the connection sends nothing to other groups.
@@ -278,7 +279,7 @@ function goesToGroups({ route }: PendingCommand): boolean {
 }
 
 /**
- * Whether a single-group command is small enough to go through the coordinator, whose size limits are lower
+ * Whether a single-group command may go through the coordinator, whose size limits are lower
  * than a group's. For example, LRANGE and RENAME do not qualify, because they may read whole collections.
  */
 function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
