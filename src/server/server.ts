@@ -60,9 +60,9 @@ export interface Server {
    * Closes the connections that must end, for example after a deadline. A timer also calls this periodically.
    */
   sweep(): void;
-  /** Collects keyspace notifications, such as `expired`, for the keys whose group this node leads. */
+  /** Collects keyspace notifications, such as `expired`, from this node's replicas. */
   readonly keyEvents: EventSource;
-  /** Whether a client has run CONFIG SET maxmemory. The node accepts this setting but ignores it. */
+  /** Whether a client has set `maxmemory` to a value other than 0. The node ignores this setting. */
   readonly ignoresMaxmemory: boolean;
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */

@@ -63,7 +63,7 @@ export class Levels {
 
   /**
    * Calls `done` after `count` more searches in tables of level 0, so that the compactor can merge level 0
-   * when reads visit it often. Only the latest `done` is kept.
+   * when reads visit it often. A seek counts as `GETS_PER_SEEK` searches. Only the latest `done` is kept.
    */
   afterReadsOfLevel0(count: number, done: () => void): void {
     this.#readsDueAt = this.#reads[0]! + count;

@@ -23,7 +23,7 @@ export interface BatchLimits {
   readonly valueBytesMax: number;
   /**
    * The maximum length of all operations of a batch. An operation takes 9 bytes in addition to its key and
-   * value, or 17 if the value expires.
+   * value, or 17 if the value expires. A revision adds up to 7 bytes.
    */
   readonly batchBytesMax: number;
 }

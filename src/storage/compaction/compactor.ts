@@ -28,8 +28,8 @@ import {
 
 /**
  * Reads trigger a merge of level 0 after one read per this many bytes that the merge would rewrite. Searching
- * level 0 takes only as long as merging 25 bytes. But a client waits for a read, while a merge runs in the
- * background, so a read counts five times as much.
+ * one table of level 0 takes only as long as merging 25 bytes. But a client waits for a read, while a merge
+ * runs in the background, so a read counts five times as much.
  */
 const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
@@ -289,9 +289,9 @@ export class Compactor {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
-    // Reserve a file number for every table that the merge may write. The output is at most a quarter larger
-    // than the input. An output table may also be cut short to limit its overlap with the next level, so add
-    // one number for each table there (`below`).
+    // Reserve a file number for every table that the merge may write. Allow for an output that is a quarter
+    // larger than the input. An output table may also be cut short to limit its overlap with the next level,
+    // so add one number for each table there (`below`).
     const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
     const argument: CompactArgument = {
       directory,

@@ -34,13 +34,13 @@ export class SkipList implements NodeOrder {
   #towersUsed = FIRST_TOWER;
   #height = 1;
   /**
-   * The number of nodes that are linked into the skip list. Nodes that the memtable has added since the last
-   * `update` are not linked yet.
+   * The number of nodes that are linked into the skip list. These are the memtable's oldest nodes. Later
+   * ones wait for `update`.
    */
   #linked = 0;
   readonly #samples = new NodeSamples();
   #random = 0x2545f491;
-  /** For each level, the last node before the position that the latest search has found. */
+  /** For each level, the last node before the position at which the next new node is linked. */
   readonly #before = new Int32Array(HEIGHT_MAX);
 
   constructor(source: MemtableNodes) {
@@ -58,7 +58,7 @@ export class SkipList implements NodeOrder {
     return this.#linked;
   }
 
-  /** Adds the memtable's new nodes to the skip list. `count` is the memtable's total number of nodes. */
+  /** Links those of the memtable's first `count` nodes that are not in the skip list yet. */
   update(count: number): void {
     const waiting = count - this.#linked;
     if (waiting === 0) return;

@@ -95,7 +95,7 @@ export class DiskReads {
     return count;
   }
 
-  /** Whether a read has recently missed the page cache. Callers prefetch keys only while this is true. */
+  /** Whether a read has recently missed the page cache. While this is false, callers prefetch less. */
   get isCold(): boolean {
     return this.#missedAtMs !== undefined && this.#clock.nowMs() - this.#missedAtMs < COLD_MS;
   }

@@ -91,7 +91,7 @@ export class StagingKey {
     await retrying(this.#job, () => this.#client.delete(this.key));
   }
 
-  /** One attempt, whose failure must not hide the reason for it. */
+  /** Tries once to delete the key. Ignores a failure, which must not hide the error that led here. */
   async discard(): Promise<void> {
     await this.#client.delete(this.key).catch(() => undefined);
   }

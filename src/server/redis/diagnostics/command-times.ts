@@ -60,12 +60,14 @@ const EXPONENT_MAX = 31;
  */
 export class CommandTimes {
   total = 0;
-  /** The numbers of existing and of missing keys that GET, MGET and STRLEN have looked up. */
+  /**
+   * The numbers of existing and of missing keys that commands such as GET, MGET and STRLEN have looked up.
+   */
   hits = 0;
   misses = 0;
   /** Connections of any protocol that were refused because too many were open. */
   rejectedConnections = 0;
-  /** The highest memory use that INFO has reported. */
+  /** The highest memory use that INFO or MEMORY STATS has reported. */
   memoryPeakBytes = 0;
   readonly errors = new Map<string, number>();
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;

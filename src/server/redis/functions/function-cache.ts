@@ -33,8 +33,9 @@ export class FunctionCache {
   /** Maps each command that waits for the libraries to the callback that resumes the command's connection. */
   readonly #waiting = new Map<Arguments, () => void>();
   /**
-   * The commands that have already waited for a read of the libraries. They may use the cache even without a
-   * lease. Otherwise, if reads took longer than a lease, these commands would wait forever.
+   * The commands that were already waiting when a finished read of the libraries began. They may use the
+   * cache even without a lease. Otherwise, if reads took longer than a lease, these commands would wait
+   * forever.
    */
   readonly #served = new WeakSet<Arguments>();
 
