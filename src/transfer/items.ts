@@ -19,8 +19,6 @@ export interface KeyItem {
   readonly siblings?: readonly Uint8Array[] | undefined;
   /** What the key counts toward a size limit, if it comes from a backup. */
   readonly storedBytes?: number | undefined;
-  /** Whether the archive from which the key comes has recorded its deletion. */
-  readonly wasDeleted?: boolean | undefined;
   /** The position in a text file, for messages. */
   readonly line?: number | undefined;
 }

@@ -371,6 +371,120 @@ test.each([1, 4])(
   },
 );
 
+/** Repeats a restore with `--since` as long as it names the time for another run. */
+async function restoredInTurn(store: BackupStore, client: Client, options: Partial<PrefixOptions>) {
+  const results: PrefixResult[] = [];
+  for (let { sinceMs } = options; sinceMs !== undefined; ) {
+    const run = { ...options, sinceMs, isOnlyMissing: true };
+    sinceMs = undefined;
+    const warn = (text: string): void => {
+      const time = /--since (\S+)$/.exec(text)?.[1];
+      if (time !== undefined) sinceMs = Date.parse(time);
+    };
+    results.push(await restored(store, client, run, { ...testJob(), warn }));
+  }
+  return results;
+}
+
+test("--since restores only the deletions that the archive has, and says where it ends", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  await client.command(["MSET", "deleted", "old", "lock", "owner", "renamed", "old", "stale", "old"]);
+  await client.command(["RPUSH", "queue", "job"]);
+  await using following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const since = new Date(await moment()).toISOString();
+  await client.delete("deleted");
+  await untilCurrent(store);
+  await following[Symbol.asyncDispose]();
+  for (const line of ["PEXPIRE lock 1", "LPOP queue", "RENAME renamed final", "SET stale new", "DEL stale"])
+    await client.command(line.split(" "));
+  await moment();
+  const flags = ["--prefix", "", "--only-missing", "--since", since, "--yes"];
+  const { errors } = await cli(node.addresses, "restore", store.location, ...flags);
+  expect(Object.keys(await stateOf(client, "")).sort()).toEqual(["deleted", "final"]);
+  expect(errors).toContain(`ends at ${new Date((await findBackup(store)).untilMs).toISOString()}`);
+});
+
+test("--since takes a later deleted value if the first one has expired", async () => {
+  using store = new TestStore();
+  await using node = await startNode(1, 1);
+  const { client } = node;
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const sinceMs = await moment();
+  await client.put("session", "old");
+  const expiresAtMs = Date.now() + 2000;
+  await client.command(["PEXPIREAT", "session", expiresAtMs]);
+  await client.delete("session");
+  await client.put("session", "new");
+  await client.delete("session");
+  await eventually(
+    "the expiry time is archived",
+    30_000,
+    async () => (await findBackup(store)).untilMs > expiresAtMs,
+  );
+  await restored(store, client, { sinceMs, isOnlyMissing: true });
+  expect(await client.getText("session")).toBe("new");
+});
+
+test("--since covers a keyspace that is created, dropped and created again in its period", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const sinceMs = await moment();
+  const create = async (text: string, ...keys: string[]): Promise<Client> => {
+    await moment();
+    await node.client.createKeyspace("named");
+    const client = await node.client.keyspace("named");
+    await client.putMany(keys.map((key) => [key, text]));
+    await untilCurrent(store);
+    return client;
+  };
+  await create("old", "both", "dropped");
+  await node.client.dropKeyspace("named");
+  const client = await create("new", "both", "deleted");
+  await client.delete("deleted");
+  await untilCurrent(store);
+  expect(await restoredInTurn(store, node.client, { keyspace: "named", sinceMs })).toMatchObject([
+    { written: 1, keptKeys: [utf8("both")] },
+    { written: 1, keptKeys: [] },
+  ]);
+  const texts = await Promise.all(["both", "dropped", "deleted"].map((key) => client.getText(key)));
+  expect(texts).toEqual(["new", "old", "new"]);
+});
+
+test("--since lists the keys that exist again, before it writes, and also if no key is missing", async () => {
+  using store = new TestStore();
+  await using node = await startNode(1, 1);
+  const { client } = node;
+  await client.command(["MSET", "counter", 41, "other", "old"]);
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const since = new Date(await moment()).toISOString();
+  await client.command(["DEL", "counter", "other"]);
+  await client.command(["INCR", "counter"]);
+  await untilCurrent(store);
+  const run = (prefix: string, ...flags: string[]) =>
+    cli(
+      node.addresses,
+      "restore",
+      store.location,
+      "--prefix",
+      prefix,
+      "--only-missing",
+      "--since",
+      since,
+      ...flags,
+    );
+  const list = '  "counter"\nleft alone: 1 deleted key';
+  expect((await run("counter", "--yes")).output).toContain(list);
+  // The list precedes the question, and so the first write.
+  expect(await run("")).toMatchObject({ code: 1, errors: expect.stringContaining(list) });
+});
+
 test("--since reads one backup of an archive, and names the time for the next", async () => {
   using store = new TestStore();
   await using node = await startNode(4, 2);
@@ -395,14 +509,7 @@ test("--since reads one backup of an archive, and names the time for the next", 
   await client.delete("late");
   await untilCurrent(store);
   await following[Symbol.asyncDispose]();
-  for (let nextMs: number | undefined = sinceMs; nextMs !== undefined; ) {
-    const fromMs = nextMs;
-    nextMs = undefined;
-    const warn = (text: string): void => {
-      nextMs = Date.parse(/--since (\S+)$/.exec(text)![1]!);
-    };
-    await restored(store, client, { sinceMs: fromMs, isOnlyMissing: true }, { ...testJob(), warn });
-  }
+  await restoredInTurn(store, client, { sinceMs });
   expect(Object.keys(await stateOf(client, "")).sort()).toEqual(["early", "final", "late", "stream"]);
   expect(await client.getText("late")).toBe("new");
 });

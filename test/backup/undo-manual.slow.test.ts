@@ -87,6 +87,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
 
   // The application's user has neither RESTORE nor the keys of others.
   await client.command(["DEL", "shop:cart", "other"]);
+  await untilCurrent(store.child("archive"));
   const asShop = (prefix: string): string =>
     `flotilla restore archive --user shop --only-missing --since ${until} --prefix ${prefix}`;
   expect(await run(asShop("other"), 1)).toContain('skipped key "other"');

@@ -3,6 +3,8 @@
  * applications write meanwhile, so no single moment of the archive has the last value of every key.
  */
 import type { Mutation } from "../../../protocol/log/mutations.ts";
+import { hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import { concatBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ScratchEntry, ScratchMap } from "./scratch-file.ts";
 
@@ -12,19 +14,21 @@ const NOT_EMPTYING: ReadonlySet<string> = new Set(["expire", "persist", "hexpire
 export class DeletedValues {
   /**
    * By shard and key: the value before the first deletion. A later deletion removes only what was written
-   * after the first.
+   * after the first, so it counts only if the first value has expired.
    */
-  readonly #saved: ScratchMap;
+  readonly saved: ScratchMap;
   readonly #values: ScratchMap;
+  readonly #nowMs: number;
   /** The deletions of the current record. */
   #pending: (readonly [name: Uint8Array, entry: ScratchEntry])[] = [];
   /** The name of the previous key of the record, if its mutation reported that elements were removed. */
   #notified: Uint8Array | undefined;
 
-  /** `values` holds the current values of the replay. */
-  constructor(saved: ScratchMap, values: ScratchMap) {
-    this.#saved = saved;
+  /** `values` holds the current values of the replay. `nowMs` is the log time by which expiry is judged. */
+  constructor(saved: ScratchMap, values: ScratchMap, nowMs: number) {
+    this.saved = saved;
     this.#values = values;
+    this.#nowMs = nowMs;
   }
 
   /**
@@ -53,17 +57,9 @@ export class DeletedValues {
     this.#notified = undefined;
   }
 
-  has(name: Uint8Array): boolean {
-    return this.#saved.get(name) !== undefined;
-  }
-
-  /** Writes the deleted values of the shard with this prefix back into `values`. */
-  undelete(shard: Uint8Array): void {
-    for (const [key, { value, expiresAt, isCollection }] of this.#saved.entries(shard))
-      this.#values.put(concatBytes([shard, key]), value, expiresAt, isCollection);
-  }
-
   #save(name: Uint8Array, { value, expiresAt, isCollection }: ScratchEntry): void {
-    if (!this.has(name)) this.#saved.put(name, value, expiresAt, isCollection);
+    const first = this.saved.get(name);
+    if (first === undefined || hasExpired(endOf(first), this.#nowMs))
+      this.saved.put(name, value, expiresAt, isCollection);
   }
 }

@@ -21,6 +21,7 @@ import { mutationOf } from "../restore/send-data.ts";
 import { damaged } from "../store/store.ts";
 import { beginReading } from "../verify-all.ts";
 import { DeletedValues } from "./deleted-values.ts";
+import type { DeletionPeriod } from "./deletion-period.ts";
 import type { ScratchEntry, ScratchFile, ScratchMap } from "./scratch-file.ts";
 
 export interface Selection {
@@ -28,11 +29,8 @@ export interface Selection {
   readonly end: ChangesEnd;
   readonly keyspace: KeyspaceId | undefined;
   readonly prefix: Uint8Array;
-  /**
-   * The keys deleted from this log time on get the values that they had then. With `isOnly`, all other keys
-   * are left out.
-   */
-  readonly deleted: { readonly sinceMs: number; readonly isOnly: boolean } | undefined;
+  /** Selects only the keys deleted in this period, with the values that they had then. */
+  readonly deleted: DeletionPeriod | undefined;
 }
 
 const SHARD_BYTES = 2;
@@ -43,7 +41,7 @@ const NO_BYTES = new Uint8Array(0);
 export class ReplayedKeys {
   readonly #selection: Selection;
   /** By shard and key. */
-  readonly #values: ScratchMap;
+  #values: ScratchMap;
   /** By collection and page number. A collection is named by its shard and its id. */
   readonly #pages: ScratchMap;
   /** By collection: the one from which it was copied. */
@@ -52,13 +50,13 @@ export class ReplayedKeys {
   readonly #needed: ScratchMap;
   /** The collections of the resulting keys. Their pages must outlast the deletion of a key. */
   readonly #remaining: ScratchMap;
-  readonly #deleted: DeletedValues;
+  readonly #deleted: DeletedValues | undefined;
   #hasPages = false;
 
   static async replay(job: Job, file: ScratchFile, selection: Selection): Promise<ReplayedKeys> {
     const keys = new ReplayedKeys(file, selection);
     await keys.#read(job, "reading keys", (mutations, timeMs) => keys.#applyRecord(mutations, timeMs));
-    await keys.#undelete(job);
+    if (keys.#deleted !== undefined) await keys.#takeDeleted(job, keys.#deleted);
     await keys.#findNeeded(job);
     if (keys.#hasPages)
       await keys.#read(job, "reading collections", (mutations) => {
@@ -74,16 +72,13 @@ export class ReplayedKeys {
     this.#origins = file.createMap();
     this.#needed = file.createMap();
     this.#remaining = file.createMap();
-    this.#deleted = new DeletedValues(file.createMap(), this.#values);
+    this.#deleted =
+      selection.deleted && new DeletedValues(file.createMap(), this.#values, selection.backup.untilMs);
   }
 
   /** Includes keys that have expired. */
   entries(shard: ShardId): Iterable<readonly [key: Uint8Array, entry: ScratchEntry]> {
     return this.#values.entries(valueName(shard, NO_BYTES));
-  }
-
-  wasDeleted(shard: ShardId, key: Uint8Array): boolean {
-    return this.#selection.deleted !== undefined && this.#deleted.has(valueName(shard, key));
   }
 
   page(shard: ShardId, id: number, page: number): Uint8Array {
@@ -143,15 +138,16 @@ export class ReplayedKeys {
     else if (mutation.kind !== "notify") this.#edit(values, name, mutation);
   }
 
-  async #undelete(job: Job): Promise<void> {
-    const { backup, deleted } = this.#selection;
+  async #takeDeleted(job: Job, deleted: DeletedValues): Promise<void> {
+    const { backup, keyspace } = this.#selection;
     const checkpoint = checkpoints(job);
-    for (let shard = 0 as ShardId; shard < backup.manifest.shards; shard++) {
-      const prefix = valueName(shard, NO_BYTES);
-      if (deleted?.isOnly) this.#values.deletePrefix(prefix);
-      this.#deleted.undelete(prefix);
-      await checkpoint();
+    if (this.#selection.deleted!.isDropped) {
+      for (let shard = 0 as ShardId; shard < backup.manifest.shards; shard++) {
+        this.#applyToValues({ kind: "clear", shard, keyspace }, deleted);
+        await checkpoint();
+      }
     }
+    this.#values = deleted.saved;
   }
 
   async #findNeeded(job: Job): Promise<void> {

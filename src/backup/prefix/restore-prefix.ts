@@ -15,11 +15,12 @@ import type { KeyItem, KeyspaceItem } from "../../transfer/items.ts";
 import { type Job, JobError } from "../../transfer/job.ts";
 import type { Refusals } from "../../transfer/refusals.ts";
 import { retrying } from "../../transfer/retries.ts";
-import { formatTime, successorOf } from "../format/backups.ts";
+import { formatTime } from "../format/backups.ts";
 import { catalogUntil, endOfChanges } from "../restore/moment.ts";
 import { withoutEffect } from "../restore/restore.ts";
 import type { BackupStore } from "../store/store.ts";
 import { findVerified, type Verified } from "../verify-all.ts";
+import { deletionPeriod } from "./deletion-period.ts";
 import { type Differences, findDifferences, NO_DIFFERENCES } from "./differences.ts";
 import { type Eviction, evictionText, Growth } from "./growth.ts";
 import { ReplayedKeys } from "./replayed-keys.ts";
@@ -53,7 +54,10 @@ export interface Preview {
   readonly create: number;
   readonly replace: number;
   readonly kept: number;
-  /** With `sinceMs`, the first kept keys. Only deleted keys that exist again count as kept then. */
+  /**
+   * With `sinceMs`, the first kept keys. They exist again after their deletion, and lack their earlier
+   * content unless a restore has created them.
+   */
   readonly keptKeys: readonly Uint8Array[];
   /** Among the keys to replace. */
   readonly differences: Differences;
@@ -89,8 +93,8 @@ export async function restorePrefix(
   job.progress.end();
   const total = preview.create + preview.replace;
   if (total === 0 || !(await options.confirm(preview))) return { ...preview, written: undefined };
-  const recreated = new RecreatedKeys();
-  const tally = new ImportTally(job, recreated.add);
+  const keptKeys: Uint8Array[] = [];
+  const tally = new ImportTally(job, (item, isMissing) => listIfKept(keptKeys, options, item, isMissing));
   job.progress.begin("restoring", "keys", items);
   await run(false, tally).catch((cause: unknown) => {
     job.warn(
@@ -98,19 +102,12 @@ export async function restorePrefix(
     );
     throw withScratchAdvice(cause);
   });
-  const { existing, expired, refusals, written } = tally;
-  const kept = options.sinceMs === undefined ? existing : recreated.count;
-  return { ...preview, kept, keptKeys: recreated.listed, expired, refusals, written };
+  const { existing: kept, expired, refusals, written } = tally;
+  return { ...preview, kept, keptKeys, expired, refusals, written };
 }
 
-/** The deleted keys that exist again. They lack their earlier content, unless a restore has created them. */
-class RecreatedKeys {
-  count = 0;
-  readonly listed: Uint8Array[] = [];
-
-  readonly add = ({ key, wasDeleted }: KeyItem, isMissing: boolean): void => {
-    if (wasDeleted && !isMissing && this.count++ < LISTED_KEYS_MAX) this.listed.push(key);
-  };
+function listIfKept(list: Uint8Array[], { sinceMs }: PrefixOptions, item: KeyItem, isMissing: boolean): void {
+  if (sinceMs !== undefined && !isMissing && list.length < LISTED_KEYS_MAX) list.push(item.key);
 }
 
 /** Everything that comes before the first write. */
@@ -118,18 +115,16 @@ async function prepare(
   source: BackupStore,
   client: Client,
   job: Job,
-  { keyspace: name, prefix, untilMs: wantedMs, sinceMs, isOnlyMissing = false }: PrefixOptions,
+  options: PrefixOptions,
   file: ScratchFile,
 ): Promise<{ readonly preview: Preview; readonly run: Import; readonly items: number }> {
+  const { keyspace: name, prefix, untilMs: wantedMs, sinceMs, isOnlyMissing = false } = options;
   const verified = await findVerified(job, source, sinceMs ?? wantedMs, async () => {});
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
-  if (wantedMs !== undefined && sinceMs !== undefined && wantedMs > backup.untilMs)
-    throw new JobError(
-      "BAD_INPUT",
-      `the backup ${backup.manifest.id}, which covers the time of --since, ends at ${formatTime(backup.untilMs)}. Choose an earlier --until, or omit it`,
-    );
-  const saved = savedKeyspace(verified, name, sinceMs ?? endMs);
+  const deleted =
+    sinceMs === undefined ? undefined : await deletionPeriod(job, source, verified, name, sinceMs, wantedMs);
+  const saved = savedKeyspace(verified, name, deleted?.lastMs ?? endMs);
   const live = (await retrying(job, () => client.listKeyspaces())).find((other) => other.name === name);
   if (isOnlyMissing && (live ?? saved)?.mode === "quorum") {
     throw new JobError(
@@ -145,15 +140,6 @@ async function prepare(
     job.warn(
       `this covers only the keyspace ${name}; repeat the command with --keyspace for ${others.join(", ")}`,
     );
-  const successor =
-    sinceMs === undefined || wantedMs !== undefined ? undefined : await successorOf(source, backup);
-  if (successor !== undefined)
-    job.warn(
-      `the backup ${backup.manifest.id} has the deletions until ${formatTime(backup.untilMs)}; for later ones, repeat the command with --since ${formatTime(successor.fromMs)}`,
-    );
-  // If the period lasts until now, a key that the archive still has but the cluster lacks was deleted too.
-  const isOnly = wantedMs !== undefined || successor !== undefined;
-  const deleted = sinceMs === undefined ? undefined : { sinceMs, isOnly };
   const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix, deleted };
   let untilMs = wantedMs ?? backup.untilMs;
   let keys: Keys;
@@ -173,17 +159,15 @@ async function prepare(
     return importItems(job, client, itemPagesOf(job, saved, keys), settings, tally);
   };
   const growth = new Growth();
-  const recreated = new RecreatedKeys();
+  const keptKeys: Uint8Array[] = [];
   const tally = new ImportTally(job, (item, isMissing) => {
     growth.add(item, isMissing);
-    recreated.add(item, isMissing);
+    listIfKept(keptKeys, options, item, isMissing);
   });
   job.progress.begin("comparing", "keys");
   await run(true, tally);
   const { written: create, existing, expired, refusals } = tally;
-  const [replace, kept] = isOnlyMissing
-    ? [0, deleted === undefined ? existing : recreated.count]
-    : [existing, 0];
+  const [replace, kept] = isOnlyMissing ? [0, existing] : [existing, 0];
   let differences = NO_DIFFERENCES;
   if (replace > 0) {
     job.progress.begin("reading existing keys", "keys");
@@ -196,7 +180,7 @@ async function prepare(
       "KEYSPACE_FULL",
       `--only-missing must leave existing keys alone, but ${evictionText(name, eviction)}`,
     );
-  const counts = { create, replace, kept, keptKeys: recreated.listed, differences, eviction, expired };
+  const counts = { create, replace, kept, keptKeys, differences, eviction, expired };
   const items = create + existing + expired;
   return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run, items };
 }

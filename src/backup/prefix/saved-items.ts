@@ -44,8 +44,7 @@ export function* replayedItems(
         const expiresAtMs =
           entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
         const storedBytes = key.length + storedBytesOf(entry);
-        const wasDeleted = keys.wasDeleted(shard, key);
-        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes, wasDeleted };
+        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes };
       }
     }
   }
