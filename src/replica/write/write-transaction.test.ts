@@ -172,6 +172,17 @@ test("an edited page is read correctly after its eviction, and after it was repl
   expect(texts()).toEqual(["kk", "kk", "k"]);
 });
 
+test("the deletion of an edited page removes it from the resident pages", () => {
+  const { run, apply, buffer } = laggingLeader();
+  run((transaction) => transaction.putPage(shardId(1), 1, 0, KEY));
+  run((transaction) => transaction.editPage(shardId(1), 1, 0, []));
+  apply();
+  expect(buffer.residentPages.count).toBe(1);
+  run((transaction) => transaction.deletePage(shardId(1), 1, 0));
+  apply();
+  expect(buffer.residentPages.count).toBe(0);
+});
+
 test("a Raft snapshot replaces the resident pages", () => {
   const { run, apply, machine, buffer } = laggingLeader();
   run((transaction) => transaction.putPage(shardId(1), 1, 0, KEY));

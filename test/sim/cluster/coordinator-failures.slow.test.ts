@@ -156,6 +156,8 @@ test("a commit record outlasts its coordinator until the last participant has fi
   expect(reply).toEqual(["1", "1"]);
   await cluster.wait(300);
   await cluster.lead(0, cluster.machines[1]);
+  // Until it times out, the old coordinator's finish could still reach the participant's next leader.
+  await cluster.wait(3000);
   release();
   await cluster.settle();
   expect(await cluster.ask(cluster.machines[0], ["MGET", A, B])).toEqual(["a", "b"]);

@@ -15,7 +15,7 @@ const FREE = keyIn(1, "free");
 const SKEW_MS = 400;
 
 /** A request for the lock on `A`, from the current coordinator. */
-function lockOfA({ machines: [n1] }: SeveralGroups, number: number): ClientRequest {
+function lockOfA({ machines: [n1] }: SeveralGroups, number: number): ClientRequest & { kind: "lockKeys" } {
   const { host } = n1.components!;
   const { generation } = host.replicaOf(shardId(0))!.machine!.commits;
   const need = { kind: "key", shard: shardId(1), keyspace: undefined, key: utf8(A), tokens: [] } as const;
@@ -91,8 +91,9 @@ test("a late copy of a lock request does not delete a key that has expired under
   await cluster.ask(n1, ["SET", A, "old", "PX", "400"]);
   const { release } = await cluster.holdCommit(n1, ...multi(["PERSIST", A], ["DEL", B]));
   await cluster.wait(500);
-  // The cluster has run one batch for each node.
-  await cluster.execute(n2, lockOfA(cluster, 4));
+  const { locks } = cluster.replicaOn(n2, 1)!.machine!;
+  const requests = Array.from({ length: 100 }, (_, number) => lockOfA(cluster, number));
+  await cluster.execute(n2, requests.find(({ shard, id }) => locks.isHeldBy(shard, id))!);
   release();
   await cluster.settle();
   expect(await cluster.ask(n1, ["GET", A])).toBe("old");

@@ -307,7 +307,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "long-read-sees-resident-pages": "a snapshot has the pages that were resident",
     "resident-pages-survive-a-raft-snapshot": "a Raft snapshot replaces the resident pages",
     "resident-pages-survive-their-collection": "the deletion of a long collection",
-    "resident-page-survives-its-deletion": "with caches of 4096 pages, collections match",
+    "resident-page-survives-its-deletion": "the deletion of an edited page",
     "evicted-page-is-not-written": "an edited page is read correctly after its eviction",
     "kept-collection-survives-a-put": "with caches of 4096 pages, collections match",
     "kept-collection-has-its-old-deadline": "with caches of 4096 pages, collections match",
