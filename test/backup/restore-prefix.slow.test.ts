@@ -1,8 +1,9 @@
 /** `restore --prefix` and `backup --verify --prefix` against nodes in the test's process. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
-import { findBackup } from "../../src/backup/format/backups.ts";
+import { findBackup, formatTime } from "../../src/backup/format/backups.ts";
 import { findKeyChanges, type KeyChanges } from "../../src/backup/prefix/key-changes.ts";
 import {
   type PrefixOptions,
@@ -371,15 +372,16 @@ test.each([1, 4])(
   },
 );
 
-/** Repeats a restore with `--since` as long as it names the time for another run. */
+/** Repeats a restore with `--since` as long as the archive has the time that it names for another run. */
 async function restoredInTurn(store: BackupStore, client: Client, options: Partial<PrefixOptions>) {
   const results: PrefixResult[] = [];
+  const endMs = (await findBackup(store)).untilMs;
   for (let { sinceMs } = options; sinceMs !== undefined; ) {
     const run = { ...options, sinceMs, isOnlyMissing: true };
     sinceMs = undefined;
     const warn = (text: string): void => {
-      const time = /--since (\S+)$/.exec(text)?.[1];
-      if (time !== undefined) sinceMs = Date.parse(time);
+      const nextMs = Date.parse(/--since (\S+)$/.exec(text)?.[1] ?? "");
+      if (nextMs <= endMs) sinceMs = nextMs;
     };
     results.push(await restored(store, client, run, { ...testJob(), warn }));
   }
@@ -404,14 +406,28 @@ test("--since restores only the deletions that the archive has, and says where i
   const flags = ["--prefix", "", "--only-missing", "--since", since, "--yes"];
   const { errors } = await cli(node.addresses, "restore", store.location, ...flags);
   expect(Object.keys(await stateOf(client, "")).sort()).toEqual(["deleted", "final"]);
-  expect(errors).toContain(`ends at ${new Date((await findBackup(store)).untilMs).toISOString()}`);
+  const endMs = (await findBackup(store)).untilMs;
+  expect(errors).toContain(
+    `ends at ${formatTime(endMs)}; for later deletions, repeat the command with --since ${formatTime(endMs + 1)}`,
+  );
+
+  // This backup begins after a gap.
+  using later = new TestStore();
+  await using next = followBackup(node.addresses, later);
+  await untilCurrent(later);
+  await next[Symbol.asyncDispose]();
+  const { files, fromMs, manifest } = await findBackup(later);
+  cpSync(files.store.location, join(store.location, manifest.id), { recursive: true });
+  expect((await cli(node.addresses, "restore", store.location, ...flags)).errors).toContain(
+    `a gap from ${formatTime(endMs)} to ${formatTime(fromMs)}`,
+  );
 });
 
 test("--since takes a later deleted value if the first one has expired", async () => {
   using store = new TestStore();
   await using node = await startNode(1, 1);
   const { client } = node;
-  await using _following = followBackup(node.addresses, store);
+  await using following = followBackup(node.addresses, store);
   await untilCurrent(store);
   const sinceMs = await moment();
   await client.put("session", "old");
@@ -420,11 +436,9 @@ test("--since takes a later deleted value if the first one has expired", async (
   await client.delete("session");
   await client.put("session", "new");
   await client.delete("session");
-  await eventually(
-    "the expiry time is archived",
-    30_000,
-    async () => (await findBackup(store)).untilMs > expiresAtMs,
-  );
+  await untilCurrent(store);
+  await following[Symbol.asyncDispose]();
+  await eventually("the expiry time has passed", 30_000, () => Date.now() > expiresAtMs);
   await restored(store, client, { sinceMs, isOnlyMissing: true });
   expect(await client.getText("session")).toBe("new");
 });
@@ -454,18 +468,42 @@ test("--since covers a keyspace that is created, dropped and created again in it
   ]);
   const texts = await Promise.all(["both", "dropped", "deleted"].map((key) => client.getText(key)));
   expect(texts).toEqual(["new", "old", "new"]);
+
+  await node.client.dropKeyspace("named");
+  await untilCurrent(store);
+  const lateMs = await moment();
+  await untilCurrent(store);
+  await expect(restoredInTurn(store, node.client, { keyspace: "named", sinceMs: lateMs })).rejects.toThrow(
+    "before its drop, use --since",
+  );
 });
 
-test("--since lists the keys that exist again, before it writes, and also if no key is missing", async () => {
+test("--since refuses a keyspace that was leaderless, because its deletions are not archived", async () => {
   using store = new TestStore();
   await using node = await startNode(1, 1);
+  await node.client.createKeyspace("named", { mode: "quorum" });
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const sinceMs = await moment();
+  await node.client.dropKeyspace("named");
+  await node.client.createKeyspace("named");
+  await untilCurrent(store);
+  await expect(restoredInTurn(store, node.client, { keyspace: "named", sinceMs })).rejects.toThrow(
+    "was leaderless",
+  );
+});
+
+test("--since lists the keys that exist again: once, before it writes, and also if no key is missing", async () => {
+  using store = new TestStore();
+  await using node = await startNode(8, 4);
   const { client } = node;
-  await client.command(["MSET", "counter", 41, "other", "old"]);
+  const counters = Array.from({ length: 40 }, (_, n) => `counter:${n}`);
+  await client.putMany([...counters, "other"].map((key) => [key, "41"]));
   await using _following = followBackup(node.addresses, store);
   await untilCurrent(store);
   const since = new Date(await moment()).toISOString();
-  await client.command(["DEL", "counter", "other"]);
-  await client.command(["INCR", "counter"]);
+  await client.command(["DEL", ...counters, "other"]);
+  for (const key of counters) await client.command(["INCR", key]);
   await untilCurrent(store);
   const run = (prefix: string, ...flags: string[]) =>
     cli(
@@ -479,10 +517,14 @@ test("--since lists the keys that exist again, before it writes, and also if no 
       since,
       ...flags,
     );
-  const list = '  "counter"\nleft alone: 1 deleted key';
-  expect((await run("counter", "--yes")).output).toContain(list);
+  const list = /( {2}"counter:\d+"\n){40}left alone: 40 deleted keys/;
+  expect((await run("counter", "--yes")).output).toMatch(list);
   // The list precedes the question, and so the first write.
-  expect(await run("")).toMatchObject({ code: 1, errors: expect.stringContaining(list) });
+  expect(await run("")).toMatchObject({ code: 1, errors: expect.stringMatching(list) });
+  expect(await run("", "--yes")).toMatchObject({
+    errors: expect.stringMatching(list),
+    output: "restored 1 key\n",
+  });
 });
 
 test("--since reads one backup of an archive, and names the time for the next", async () => {

@@ -24,7 +24,7 @@ export class DeletedValues {
   /** The name of the previous key of the record, if its mutation reported that elements were removed. */
   #notified: Uint8Array | undefined;
 
-  /** `values` holds the current values of the replay. `nowMs` is the log time by which expiry is judged. */
+  /** `values` holds the current values of the replay. */
   constructor(saved: ScratchMap, values: ScratchMap, nowMs: number) {
     this.saved = saved;
     this.#values = values;

@@ -16,7 +16,7 @@ export interface DeletionPeriod {
   readonly isDropped: boolean;
 }
 
-/** Warns if the period ends earlier than the user has asked. Throws `JobError`. */
+/** Warns if later deletions need another run. Throws `JobError`. */
 export async function deletionPeriod(
   job: Job,
   source: BackupStore,
@@ -38,12 +38,18 @@ export async function deletionPeriod(
     .map(({ timeMs }) => timeMs)
     .filter((timeMs) => sinceMs <= timeMs && timeMs < endMs);
   const { live } = catalogUntil(verified, nextDropMs ?? endMs).keyspaces;
-  const repeat = (nextMs: number | undefined): string =>
-    `for later deletions, repeat the command ${nextMs === undefined ? "once they are archived" : `with --since ${formatTime(nextMs)}`}`;
+  // A second run over the same deletions would revive restored keys that were popped or renamed since.
+  const repeat = (nextMs: number): string =>
+    `for later deletions, repeat the command with --since ${formatTime(nextMs)}`;
   if (dropMs !== undefined && live.some(({ name }) => name === keyspace)) {
     job.warn(`the keyspace ${keyspace} was dropped and created again; ${repeat(dropMs + 1)}`);
   } else if (untilMs === undefined) {
-    job.warn(`the backup ${id} ends at ${end}; ${repeat((await successorOf(source, backup))?.fromMs)}`);
+    const nextMs = (await successorOf(source, backup))?.fromMs ?? 0;
+    job.warn(
+      nextMs > backup.untilMs + 1
+        ? `the archive has a gap from ${end} to ${formatTime(nextMs)}. For keys deleted in it, use --until ${end} instead of --since; ${repeat(nextMs)}`
+        : `the backup ${id} ends at ${end}; ${repeat(backup.untilMs + 1)}`,
+    );
   }
   return { sinceMs, lastMs: dropMs ?? endMs, isDropped: dropMs !== undefined };
 }

@@ -54,7 +54,7 @@ export class ReplayedKeys {
   #hasPages = false;
 
   static async replay(job: Job, file: ScratchFile, selection: Selection): Promise<ReplayedKeys> {
-    const keys = new ReplayedKeys(file, selection);
+    const keys = new ReplayedKeys(file, selection, job.env.clock.wallMs());
     await keys.#read(job, "reading keys", (mutations, timeMs) => keys.#applyRecord(mutations, timeMs));
     if (keys.#deleted !== undefined) await keys.#takeDeleted(job, keys.#deleted);
     await keys.#findNeeded(job);
@@ -65,15 +65,14 @@ export class ReplayedKeys {
     return keys;
   }
 
-  private constructor(file: ScratchFile, selection: Selection) {
+  private constructor(file: ScratchFile, selection: Selection, nowMs: number) {
     this.#selection = selection;
     this.#values = file.createMap();
     this.#pages = file.createMap();
     this.#origins = file.createMap();
     this.#needed = file.createMap();
     this.#remaining = file.createMap();
-    this.#deleted =
-      selection.deleted && new DeletedValues(file.createMap(), this.#values, selection.backup.untilMs);
+    this.#deleted = selection.deleted && new DeletedValues(file.createMap(), this.#values, nowMs);
   }
 
   /** Includes keys that have expired. */

@@ -124,7 +124,7 @@ async function prepare(
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
   const deleted =
     sinceMs === undefined ? undefined : await deletionPeriod(job, source, verified, name, sinceMs, wantedMs);
-  const saved = savedKeyspace(verified, name, deleted?.lastMs ?? endMs);
+  const saved = savedKeyspace(verified, name, deleted?.lastMs ?? endMs, deleted ? "--since" : "--until");
   const live = (await retrying(job, () => client.listKeyspaces())).find((other) => other.name === name);
   if (isOnlyMissing && (live ?? saved)?.mode === "quorum") {
     throw new JobError(
@@ -132,6 +132,11 @@ async function prepare(
       `--only-missing needs conditional writes, which the leaderless keyspace ${name} does not have, so it could overwrite a key that a client writes meanwhile. Without the option, the command shows which keys differ, and replaces them`,
     );
   }
+  if (deleted !== undefined && saved?.mode === "quorum")
+    throw new JobError(
+      "BAD_INPUT",
+      `the keyspace ${name} was leaderless, so its deletions are not archived. Use --until instead of --since`,
+    );
   const others = [
     DEFAULT_KEYSPACE,
     ...catalogUntil(verified, endMs).keyspaces.live.map((other) => other.name),
@@ -185,8 +190,13 @@ async function prepare(
   return { preview: { backup: backup.manifest.id, untilMs, ...counts, refusals }, run, items };
 }
 
-/** `undefined`: the default keyspace. */
-function savedKeyspace(verified: Verified, name: string, untilMs: number): Keyspace | undefined {
+/** Returns `undefined` for the default keyspace. The error for a dropped one advises a time for `option`. */
+function savedKeyspace(
+  verified: Verified,
+  name: string,
+  untilMs: number,
+  option: string,
+): Keyspace | undefined {
   if (name === DEFAULT_KEYSPACE) return undefined;
   const saved = catalogUntil(verified, untilMs).keyspaces.live.find((keyspace) => keyspace.name === name);
   if (saved !== undefined) return saved;
@@ -196,7 +206,7 @@ function savedKeyspace(verified: Verified, name: string, untilMs: number): Keysp
   const advice =
     drop === undefined
       ? ""
-      : `; to restore it as it was before its drop, use --until ${formatTime(drop.timeMs)}`;
+      : `; to restore it as it was before its drop, use ${option} ${formatTime(drop.timeMs)}`;
   const time = formatTime(Math.min(untilMs, verified.backup.untilMs));
   throw new JobError("NO_KEYSPACE", `the backup has no keyspace ${JSON.stringify(name)} at ${time}${advice}`);
 }

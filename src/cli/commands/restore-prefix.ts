@@ -49,12 +49,12 @@ export function planPrefixRestore(
         ...differenceLines(preview),
         ...(preview.eviction === undefined ? [] : [`warning: ${evictionText(keyspace, preview.eviction)}`]),
       ];
-      let shown: readonly string[] = [];
+      let keptShown = 0;
       const confirm = (preview: Preview): boolean | Promise<boolean> => {
         if (isDryRun) return false;
         // After an interruption, the next run could not tell these keys from the restored ones.
-        shown = recreatedLines(preview);
-        for (const line of [...shown, ...plan(preview)]) job.warn(line);
+        keptShown = preview.kept;
+        for (const line of [...recreatedLines(preview), ...plan(preview)]) job.warn(line);
         return yes !== undefined || (job.ask !== undefined && isConfirmed(job.ask, "Continue?"));
       };
       const store = openStore(location, job.variables, job);
@@ -70,8 +70,7 @@ export function planPrefixRestore(
       else if (isDryRun) outcome = plan(result).join("\n");
       const isDone = hasKeys ? isDryRun || written !== undefined : keptKeys.length > 0;
       const ok = isDone && refusals.count === 0;
-      const recreated = recreatedLines(result);
-      const listed = recreated.join() === shown.join() ? [] : recreated;
+      const listed = kept === keptShown ? [] : recreatedLines(result);
       return textReply(ok, [...listed, outcome, ...notesOn(result, prefix)].join("\n"), {
         backup,
         until: formatTime(result.untilMs),
