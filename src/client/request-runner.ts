@@ -196,8 +196,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /**
-   * Set if the client has never reached the cluster, and every address has failed in a way that a retry
-   * cannot fix.
+   * Set if the client has never reached the cluster, and at every address nothing listens, the TLS settings
+   * do not match, or the login was refused.
    */
   get connectFailure(): ConnectFailure | undefined {
     if (this.shards > 0) return undefined;

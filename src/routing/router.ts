@@ -225,9 +225,9 @@ export class Router implements RequestHandler {
     const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // Permissions refer to keyspaces by name, so `authorize` also denies a request whose keyspace id this
-      // node does not know yet. Reply with the error for an unknown keyspace then, so that the client
-      // retries.
+      // These three requests may name a keyspace by id, but permissions use names. So `authorize` denies them
+      // if this node does not know the id yet. Reply with the error for an unknown keyspace then, so that the
+      // client retries.
       const hasId =
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||

@@ -81,7 +81,7 @@ const USER_URI = "flotilla:user:";
 const DENIALS_MAX = 128;
 /** A denial that recurs within this time is added to the count of the earlier one, as in Redis' ACL LOG. */
 const SAME_DENIAL_MS = 60_000;
-/** The maximum number of denials that are logged per `SAME_DENIAL_MS`. */
+/** The maximum number of denials per `SAME_DENIAL_MS` that go to the node's log and the audit log. */
 const REPORTS_MAX = 100;
 
 export class AccessControl implements Access {

@@ -351,8 +351,8 @@ export class RedisRunner implements CommandRunner {
   }
 
   /**
-   * Reports a finished step to statistics and MONITOR, and keeps its changes to Lua variables. A trial run
-   * may still be discarded, so it leaves both to the coordinator.
+   * Reports a finished step to statistics and MONITOR, and makes its changes to Lua variables final. In a
+   * trial run, the coordinator does that later, unless it discards the run.
    */
   #finishStep(trial: Trial | undefined, command: Command | undefined): void {
     if (trial === undefined) this.#lua!.endTentativeCalls(false);

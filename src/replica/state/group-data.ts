@@ -56,9 +56,9 @@ export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
   /**
-   * The keyspace shards that may have collections or expiring keys. Overwriting a key in one of these
-   * requires reading the old value first, to delete its pages and its entry in the expiry index. Elsewhere,
-   * that read is skipped.
+   * The keyspace shards that may have pages of collections, or expiring keys. Overwriting a key in one of
+   * these requires reading the old value first, to delete its pages and its entry in the expiry index.
+   * Elsewhere, that read is skipped.
    */
   withDependents = new Set<number>();
   #shards: ShardRange;

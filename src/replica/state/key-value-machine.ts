@@ -103,8 +103,9 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /**
-   * Whether a client has used several shards of the group atomically. The cluster does not split a pinned
-   * group by itself, because requests that span the two halves would become slower.
+   * Whether this is the cluster's only group, and a step that cannot be divided, such as a script, has used
+   * several of its shards. The cluster does not split a pinned group by itself, because requests that span
+   * the two halves would become slower.
    */
   get isPinned(): boolean {
     return this.#isPinned;

@@ -310,7 +310,8 @@ export class Dispatcher implements ReplySink {
 
   /**
    * Handles TOO_LARGE for a pipeline: retries its first command alone, and returns the other commands to
-   * their queue. Returns `false` if a retry cannot help.
+   * their queue. A command that was already alone is sent from the coordinator to its own group, or divided
+   * if it is a read such as MGET. Returns `false` if neither applies.
    */
   #resendRefused(first: PendingCommand, pipeline: readonly PendingCommand[]): boolean {
     if (pipeline.length > 1) this.#scheduler.putBack(pipeline.slice(1));
