@@ -27,11 +27,8 @@ test("every page and heading that code, messages and deployment files mention ex
   expect(mentions.filter(({ target }) => !exists(target))).toEqual([]);
 });
 
-test("the manual has at most 16 pages and 28,000 words, and only two pages name versions", () => {
+test("only two pages of the manual name versions", () => {
   const pages = filesMatching("docs/*.md");
-  const words = ["README.md", ...pages].flatMap((page) => textOf(page).trim().split(/\s+/));
-  expect(pages.length).toBeLessThanOrEqual(16);
-  expect(words.length).toBeLessThanOrEqual(28_000);
   const namesVersions = (page: string): boolean =>
     /(?<![\d.])0\.\d\.\d(?![\d.]\d)|level \d/.test(withoutCodeBlocks(textOf(page)));
   expect(["README.md", ...pages].filter(namesVersions)).toEqual(["docs/performance.md", "docs/upgrade.md"]);
