@@ -142,6 +142,7 @@ export const LEVELS = [
       "readOnlyImports",
     ],
   },
+  { level: 6, since: "0.6.0", features: [] },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;

@@ -127,7 +127,7 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
     await untilRaised(client);
     await checkClusterData(client);
     await expect(nodes.join(main)).rejects.toThrow(
-      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 5: start n5 with Flotilla 0.5.0 or later`,
+      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 6: start n5 with Flotilla 0.6.0 or later`,
     );
   }, 60_000);
 });
