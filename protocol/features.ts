@@ -142,7 +142,18 @@ export const LEVELS = [
       "readOnlyImports",
     ],
   },
-  { level: 6, since: "0.6.0", features: [] },
+  {
+    level: 6,
+    since: "0.6.0",
+    features: [
+      /** The cursors of SCAN have at most 14 digits. */
+      "shortCursors",
+      /**
+       * A pipeline carries the seed of its random choices, so that a step that is sent again repeats them.
+       */
+      "stepSeeds",
+    ],
+  },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;

@@ -1,21 +1,24 @@
 /**
  * The cursors of SCAN. Redis clients expect a number, but a scan here continues after a key. So the number
- * stands for a shard and the last key that was returned. It is below 2^53, because some clients turn it into
- * a floating point number.
+ * stands for a shard and a hash of the last key that was returned. The hash 0 is the beginning of the shard,
+ * so cursor 0 is the beginning of all keys.
  *
- * | bits | content |
- * |---|---|
- * | 10, the highest | the shard |
- * | 43 | a hash of the last key; 0 is the beginning of the shard, so cursor 0 is the beginning of all keys |
+ * | layout | used | bits, from the highest |
+ * |---|---|---|
+ * | short | from feature level 6 on | the 3 low bits of the shard, its 7 high bits, 36 bits of the hash |
+ * | long | below that level | 10 bits of the shard, 43 bits of the hash |
+ * | first | by the first release | 10 bits of the shard, 53 bits of the hash |
  *
- * In the cursors of the first release, which may still run on other nodes, the hash has ten more bits at its
- * upper end.
+ * A short cursor has at most 14 digits, which is all that Lua's `tostring` prints. It is also a valid long
+ * cursor, and a scan that began before an upgrade may bring either. Read as a long cursor, it names the same
+ * or an earlier shard, so a node that cannot tell which it is can safely continue at that shard.
  *
  * The node that returned a cursor remembers its key. For any other node, and for this one after a restart or
  * much later, the hash is enough: the scan searches the shard for the key with that hash and continues after
- * it. If the key was deleted, the whole shard is scanned again. Keys may then be returned twice, but none
+ * it. If the key was deleted, the scan repeats at least that shard. Keys may then be returned twice, but none
  * that existed throughout is missed, which is what SCAN promises.
  */
+import type { Features } from "../../../protocol/features.ts";
 import { xxh64 } from "../../lib/hash.ts";
 
 /** Where a scan continues: after a key of a shard, or at the shard's beginning. */
@@ -27,41 +30,49 @@ export interface ScanPosition {
 export interface HashedPosition {
   readonly shard: number;
   readonly hash: bigint;
+  readonly hashBits: bigint;
+}
+/** The positions that a cursor may stand for, the earliest shard first. */
+export interface PossiblePositions {
+  readonly candidates: readonly HashedPosition[];
 }
 
 const SHARD_BITS = 10n;
-const HASH_BITS = 43n;
-const CURSOR_END = 1n << (SHARD_BITS + HASH_BITS);
-/** Of the first release. */
-const OLD_HASH_BITS = 53n;
-const OLD_CURSOR_END = 1n << (SHARD_BITS + OLD_HASH_BITS);
+const SHORT_HASH_BITS = 36n;
+const LONG_HASH_BITS = 43n;
+const FIRST_HASH_BITS = 53n;
+/** The bits of the shard that stand where a long cursor has its shard. */
+const LOW_SHARD_BITS = SHARD_BITS + SHORT_HASH_BITS - LONG_HASH_BITS;
 
 export class ScanCursors {
+  readonly #features: Features;
   readonly #keysMax: number;
   readonly #bytesMax: number;
-  /** The key of each cursor. A `Map` keeps the order of insertion, so the oldest comes first. */
-  readonly #keys = new Map<bigint, Uint8Array>();
+  /** The position of each cursor. A `Map` keeps the order of insertion, so the oldest comes first. */
+  readonly #positions = new Map<bigint, { readonly shard: number; readonly after: Uint8Array }>();
   #bytes = 0;
 
   /**
    * `keysMax`, `bytesMax`: most keys to remember, and their length in all. The oldest are forgotten first.
    */
-  constructor(keysMax: number, bytesMax = 16 * 1024 * 1024) {
+  constructor(features: Features, keysMax: number, bytesMax = 16 * 1024 * 1024) {
+    this.#features = features;
     this.#keysMax = keysMax;
     this.#bytesMax = bytesMax;
   }
 
   /** The cursor of a position, whose key is copied. */
   cursorOf({ shard, after }: ScanPosition): bigint {
-    const base = BigInt(shard) << HASH_BITS;
+    const isShort = this.#features.isActive("shortCursors");
+    const base = isShort ? shortCursorOfShard(BigInt(shard)) : BigInt(shard) << LONG_HASH_BITS;
     if (after === undefined) return base;
-    const cursor = base + hashOfKey(after);
+    const cursor = base + shortened(xxh64(after), isShort ? SHORT_HASH_BITS : LONG_HASH_BITS);
     // Replaces another key with the same hash, and makes this one the newest.
     this.#forget(cursor);
-    this.#keys.set(cursor, new Uint8Array(after));
+    this.#positions.set(cursor, { shard, after: new Uint8Array(after) });
     this.#bytes += after.length;
-    for (const oldest of this.#keys.keys()) {
-      if (this.#keys.size <= this.#keysMax && this.#bytes <= this.#bytesMax) break;
+    for (const oldest of this.#positions.keys()) {
+      if (this.#positions.size <= this.#keysMax && this.#bytes <= this.#bytesMax) break;
       this.#forget(oldest);
     }
     return cursor;
@@ -71,30 +82,44 @@ export class ScanCursors {
    * The position of a cursor, as often as it is asked for: a client may lose a reply. `undefined`: `cursor`
    * is not valid.
    */
-  positionOf(cursor: bigint): ScanPosition | HashedPosition | undefined {
-    if (cursor < 0n || cursor >= OLD_CURSOR_END) return undefined;
-    const hashBits = cursor < CURSOR_END ? HASH_BITS : OLD_HASH_BITS;
+  positionOf(cursor: bigint): ScanPosition | PossiblePositions | undefined {
+    if (cursor < 0n || cursor >> (SHARD_BITS + FIRST_HASH_BITS) > 0n) return undefined;
+    const remembered = this.#positions.get(cursor);
+    if (remembered !== undefined) return remembered;
+    const isFirst = cursor >> (SHARD_BITS + LONG_HASH_BITS) > 0n;
+    const hashBits = isFirst ? FIRST_HASH_BITS : LONG_HASH_BITS;
     const shard = Number(cursor >> hashBits);
-    const whole = cursor & ((1n << hashBits) - 1n);
-    if (whole === 0n) return { shard, after: undefined };
-    const hash = shortened(whole);
-    const after = this.#keys.get(cursor);
-    return after === undefined ? { shard, hash } : { shard, after };
+    if (lowBits(cursor, hashBits) === 0n) return { shard, after: undefined };
+    const long = hashedPosition(shard, cursor, LONG_HASH_BITS);
+    if (cursor >> (SHARD_BITS + SHORT_HASH_BITS) > 0n) return { candidates: [long] };
+    const shortShard = shard + Number((lowBits(cursor, LONG_HASH_BITS) >> SHORT_HASH_BITS) << LOW_SHARD_BITS);
+    if (lowBits(cursor, SHORT_HASH_BITS) === 0n) return { shard: shortShard, after: undefined };
+    return { candidates: [long, hashedPosition(shortShard, cursor, SHORT_HASH_BITS)] };
   }
 
   #forget(cursor: bigint): void {
-    const key = this.#keys.get(cursor);
-    if (key === undefined) return;
-    this.#keys.delete(cursor);
-    this.#bytes -= key.length;
+    this.#bytes -= this.#positions.get(cursor)?.after.length ?? 0;
+    this.#positions.delete(cursor);
   }
 }
 
-/** Never 0, which stands for the beginning of a shard. */
-export function hashOfKey(key: Uint8Array): bigint {
-  return shortened(xxh64(key));
+export function isKeyOf({ hash, hashBits }: HashedPosition, key: Uint8Array): boolean {
+  return shortened(xxh64(key), hashBits) === hash;
 }
 
-function shortened(hash: bigint): bigint {
-  return hash & ((1n << HASH_BITS) - 1n) || 1n;
+function shortCursorOfShard(shard: bigint): bigint {
+  return (lowBits(shard, LOW_SHARD_BITS) << LONG_HASH_BITS) + ((shard >> LOW_SHARD_BITS) << SHORT_HASH_BITS);
+}
+
+function hashedPosition(shard: number, cursor: bigint, hashBits: bigint): HashedPosition {
+  return { shard, hash: shortened(cursor, hashBits), hashBits };
+}
+
+/** Never 0, which stands for the beginning of a shard. */
+function shortened(hash: bigint, bits: bigint): bigint {
+  return lowBits(hash, bits) || 1n;
+}
+
+function lowBits(number: bigint, bits: bigint): bigint {
+  return number & ((1n << bits) - 1n);
 }

@@ -5,6 +5,7 @@ import type { Topology } from "../../../protocol/messages.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import type { MemoryNode } from "../../../test/support/server/memory-node.ts";
 import { RawClient } from "../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
 import { seededRandom } from "../../lib/prng.ts";
@@ -128,4 +129,17 @@ test("a cursor with an unknown shard ends the scan", async () => {
   const servers = await startNodes(1, "forward");
   const client = await RawClient.connect(servers[0]!.port);
   expect(await step(client, String(1023n << 53n))).toEqual(["0", []]);
+});
+
+test("a script can pass each cursor through tonumber and tostring", async () => {
+  const server = await start({}, { shards: 64 });
+  await server.handler.putAll(2000, (i) => [`k${i}`, EMPTY]);
+  using client = await RespClient.connect(server.port);
+  const script = `local cursor, keys = 0, 0
+    repeat
+      local reply = redis.call('scan', tostring(cursor))
+      cursor, keys = tonumber(reply[1]), keys + #reply[2]
+    until cursor == 0
+    return keys`;
+  expect(await client.call("EVAL", script, "0")).toBe(":2000");
 });

@@ -9,7 +9,7 @@ import type { KeyValue, Scan } from "../../../protocol/messages.ts";
 import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { ScanPage } from "../../data/transaction.ts";
 import type { RequestSeries, Scope } from "../translation.ts";
-import { type HashedPosition, hashOfKey, type ScanPosition } from "./scan-cursors.ts";
+import { isKeyOf, type PossiblePositions, type ScanPosition } from "./scan-cursors.ts";
 
 export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
 /** Copies borrowed bytes for the reply, and counts them against its size limit. */
@@ -115,29 +115,25 @@ export function* scanListed(
  * `undefined` at the end.
  */
 export function* scanFrom(
-  position: ScanPosition | HashedPosition,
+  position: ScanPosition | PossiblePositions,
   scope: Scope,
   range: KeyRange,
   limit: number,
   visit: (entry: KeyValue) => void,
 ): Scanning<ScanPosition | undefined> {
-  const isStart = position.shard === 0 && !("hash" in position) && position.after === undefined;
-  if (isStart && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit))) return undefined;
   const listed = scope.listedShards();
-  let shard = listed.find((id) => id >= position.shard);
+  let shard: ShardId | undefined;
   let after: Uint8Array | undefined;
-  if ("hash" in position || position.after !== undefined) {
-    // A shard that was begun is finished, even if its leader has changed. Cursors of earlier releases may
-    // name a wrong shard.
+  if ("candidates" in position) ({ shard, after } = yield* findPosition(position, scope.shards(), range));
+  else if (position.after !== undefined) {
+    // A shard that was begun is finished, even if its leader has changed.
     const shards = scope.shards();
     shard = shards.find((id) => id === position.shard) ?? shards[0];
-    // If the key of a hash was deleted, the shard is scanned again.
-    after =
-      "hash" in position
-        ? yield* scanRange({ ...range, shard }, ({ key }) =>
-            hashOfKey(key) === position.hash ? "stop" : undefined,
-          )
-        : position.after;
+    after = position.after;
+  } else {
+    if (position.shard === 0 && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit)))
+      return undefined;
+    shard = listed.find((id) => id >= position.shard);
   }
   let left = limit;
   const count = (entry: KeyValue): undefined => {
@@ -150,6 +146,28 @@ export function* scanFrom(
     if (after === undefined) shard = listed.find((id) => id > shard!);
   }
   return shard === undefined ? undefined : { shard, after };
+}
+
+/**
+ * Searches for the key of a cursor that this node does not remember. If the key was deleted, the scan repeats
+ * the earliest shard that the cursor may stand for.
+ */
+function* findPosition(
+  { candidates }: PossiblePositions,
+  shards: readonly ShardId[],
+  range: KeyRange,
+): Scanning<{ readonly shard: ShardId | undefined; readonly after: Uint8Array | undefined }> {
+  let earliest: ShardId | undefined;
+  for (const candidate of candidates) {
+    const shard = shards.find((id) => id === candidate.shard);
+    if (shard === undefined) continue;
+    const after = yield* scanRange({ ...range, shard }, ({ key }) =>
+      isKeyOf(candidate, key) ? "stop" : undefined,
+    );
+    if (after !== undefined) return { shard, after };
+    earliest ??= shard;
+  }
+  return { shard: earliest ?? shards[0], after: undefined };
 }
 
 /**

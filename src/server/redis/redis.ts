@@ -133,7 +133,7 @@ export class RedisServer implements RedisConnectionServer {
     this.info = deps.info;
     this.limits = deps.limits;
     this.cluster = new ClusterMap(deps.info.node, deps.handler, deps.env.clock);
-    this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
+    this.cursors = new ScanCursors(deps.features, deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
     this.scripts = new ScriptCache((script) => {
       // Compiling a script in a MULTI block counts toward the block's CPU time limit, so raise the limit a
