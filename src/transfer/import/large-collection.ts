@@ -95,8 +95,7 @@ async function copyEntries(
   )) {
     await settled([to.append({ type: "stream", elements, state, bytes: 0, isLast: false }), from.prolong()]);
   }
-  if (to.length !== from.length)
-    throw new Refusal("the stream changed while it was written; run the import again");
+  if (to.length !== from.length) throw await from.lossOfElements();
 }
 
 async function createGroup(

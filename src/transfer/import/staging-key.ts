@@ -4,6 +4,7 @@ import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { formatId } from "../../data/stream/id.ts";
+import { bytes } from "../../health/figures.ts";
 import { concatBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import type { RdbEntry, RdbField } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
@@ -63,7 +64,7 @@ export class StagingKey {
       const missing = before + (isRepeated ? 0 : Number(added)) - this.length;
       return !isOrdered && missing <= this.#expiring && (isRepeated || missing >= 0);
     });
-    if (!isIntact) throw new Refusal("the collection changed while it was written; run the import again");
+    if (!isIntact) throw await this.lossOfElements();
     this.bytes += chunk.bytes;
     if (chunk.type === "hash" && chunk.hasDeadlines) await this.#setDeadlines(chunk.elements);
   }
@@ -81,10 +82,25 @@ export class StagingKey {
         return (await this.#client.command([replaces ? "RENAME" : "RENAMENX", key, target])) !== 0;
       } catch (error) {
         const mayBeGone = isRepeated || expiresAtMs !== undefined || this.#expiring > 0;
-        if (mayBeGone && isRejection(error) && error.message.includes("no such key")) return true;
-        throw error;
+        if (!isRejection(error) || !error.message.includes("no such key")) throw error;
+        if (mayBeGone) return true;
+        throw await this.lossOfElements();
       }
     });
+  }
+
+  /** The error for a key that lacks what was written to it. Its expiry time lets every policy evict it. */
+  async lossOfElements(): Promise<Refusal> {
+    const name = this.#client.keyspaceName;
+    // The user may lack the permission to read the limits.
+    const usage = await this.#client.keyspaceUsage().catch(() => undefined);
+    const limit = usage?.find((keyspace) => keyspace.name === name)?.limit;
+    if (limit !== undefined && limit.whenFull !== "refuse")
+      return new Refusal(
+        `the collection was evicted before it was complete; raise the size limit of keyspace ${name}, which is ${bytes(limit.bytes)}, and run the import again`,
+      );
+    const cause = usage === undefined ? "changed or was evicted by a size limit" : "changed";
+    return new Refusal(`the collection ${cause} while it was written; run the import again`);
   }
 
   async clear(): Promise<void> {
