@@ -113,6 +113,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
       await follow.complete();
       const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];
       expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
+      expect(follow.out.includes("complete, but may differ from the source")).toBe(warnings > 0);
       for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
         expect(await client.call(...call)).toBe(await source.client.call(...call));
       // The comparison loads an export into Redis, which refuses such libraries.

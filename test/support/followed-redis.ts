@@ -186,6 +186,8 @@ export async function expectCopyOf(
 interface KeyDetails {
   readonly deadlineMs: number;
   readonly fields: readonly (readonly [field: string, deadlineMs: number])[];
+  /** Of a stream: its last id, the largest deleted id, and the number of added entries. */
+  readonly counters: readonly unknown[];
   readonly groups: readonly unknown[];
 }
 
@@ -217,6 +219,7 @@ async function detailsOf(peer: Peer, key: Buffer): Promise<KeyDetails> {
   const type = await ask(peer, "TYPE", key);
   const fields: [string, number][] = [];
   const groups: unknown[] = [];
+  const counters: unknown[] = [];
   if (type === "hash") {
     const names = (await ask<string[]>(peer, "HKEYS", key)).sort();
     const times = await ask<number[] | Error>(
@@ -230,6 +233,9 @@ async function detailsOf(peer: Peer, key: Buffer): Promise<KeyDetails> {
     if (Array.isArray(times))
       for (const [at, time] of times.entries()) if (time >= 0) fields.push([names[at]!, time]);
   } else if (type === "stream") {
+    const stream = await ask<unknown[]>(peer, "XINFO", "STREAM", key);
+    for (const name of ["last-generated-id", "max-deleted-entry-id", "entries-added"])
+      counters.push(stream[stream.indexOf(name) + 1]);
     for (const info of await ask<string[][]>(peer, "XINFO", "GROUPS", key)) {
       const pending = await ask<unknown[][]>(
         peer,
@@ -248,7 +254,7 @@ async function detailsOf(peer: Peer, key: Buffer): Promise<KeyDetails> {
     }
   }
   // Flotilla lowers later deadlines, which no test needs to tell apart.
-  return { deadlineMs: Math.min(Number(deadlineMs), 2 ** 52), fields, groups };
+  return { deadlineMs: Math.min(Number(deadlineMs), 2 ** 52), fields, counters, groups };
 }
 
 async function digestsOf({ client }: Peer, names: Iterable<string>): Promise<Map<string, string>> {

@@ -55,7 +55,7 @@ export function planFollow(location: string, options: Options): JobAction | unde
           "--follow copies all databases, so it cannot be combined with --keyspace",
         );
       const client = await job.connect();
-      const { keys, writes } = await withLimitWarnings(job, client, () =>
+      const { keys, writes, mayDiffer } = await withLimitWarnings(job, client, () =>
         followRedis(job, client, location, {
           ...serverOptionsOf(job),
           isReadOnly: options.readOnly !== undefined,
@@ -70,8 +70,9 @@ export function planFollow(location: string, options: Options): JobAction | unde
             ),
         }),
       );
-      const text = `the copy is complete; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
-      return textReply(true, text, { event: "complete", keys, writes });
+      const caveat = mayDiffer ? ", but may differ from the source as the warnings above describe" : "";
+      const text = `the copy is complete${caveat}; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
+      return textReply(true, text, { event: "complete", keys, writes, mayDiffer });
     },
   };
 }

@@ -10,7 +10,7 @@ import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
-import { mayTrimDifferently } from "./command-forms.ts";
+import { possibleDifference } from "./hidden-changes.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
 import { missingOptions } from "./missing-commands.ts";
@@ -34,15 +34,15 @@ const START_AGAIN =
   "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster";
 const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
 const TRANSFERS = ["RENAME", "COPY"];
-const NAMED_STREAMS_MAX = 20;
+const NAMED_KEYS_MAX = 20;
 
 export class Applier {
   readonly #job: Job;
   readonly #target: Target;
   readonly #source: Source;
   readonly #applied: AppliedFilter;
-  /** The streams that a warning has named, each with its database. */
-  readonly #namedStreams = new Set<string>();
+  /** The keys that a warning has named, each with its database. */
+  readonly #namedKeys = new Set<string>();
 
   constructor(job: Job, target: Target, source: Source, applied: readonly AppliedRange[]) {
     this.#job = job;
@@ -57,8 +57,7 @@ export class Applier {
     for (const whole of units) {
       const unit = this.#applied.remainderOf(whole);
       if (unit.writes.length === 0) continue;
-      for (const write of unit.writes)
-        if (mayTrimDifferently(write)) this.#warnOfTrimming(write, unit.database);
+      for (const write of unit.writes) this.#warnOfDifference(write, unit.database);
       if (unit.kind === "keys") independent.push(unit);
       else {
         await this.#applyInLanes(independent.splice(0));
@@ -69,15 +68,20 @@ export class Applier {
     await this.#applyInLanes(independent);
   }
 
-  #warnOfTrimming(write: Write, database: number): void {
-    const named = this.#namedStreams;
-    const stream = `${database} ${nameOfBytes(write.args[1]!)}`;
-    if (named.size === NAMED_STREAMS_MAX || named.has(stream)) return;
-    named.add(stream);
-    this.#job.warn(
-      `${describeWrite(write, database)} trims with ACKED or DELREF. After an exact MAXLEN with ACKED, the copy may lack acknowledged entries that Redis kept. After MINID ~, it may keep entries or pending ids that Redis removed; trim the stream again after the cut-over`,
-    );
-    if (named.size === NAMED_STREAMS_MAX) this.#job.warn("further streams with such trimming are not named");
+  /** Whether a warning has said that the copy may differ from the source. */
+  get mayDiffer(): boolean {
+    return this.#namedKeys.size > 0;
+  }
+
+  #warnOfDifference(write: Write, database: number): void {
+    const named = this.#namedKeys;
+    const difference = named.size < NAMED_KEYS_MAX ? possibleDifference(write) : undefined;
+    if (difference === undefined) return;
+    const key = `${database} ${nameOfBytes(write.args[1]!)}`;
+    if (named.has(key)) return;
+    named.add(key);
+    this.#job.warn(`${describeWrite(write, database)} ${difference}`);
+    if (named.size === NAMED_KEYS_MAX) this.#job.warn("further keys that may differ are not named");
   }
 
   async #applyInLanes(units: readonly Unit[]): Promise<void> {

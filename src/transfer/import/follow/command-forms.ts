@@ -4,7 +4,7 @@
  */
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
-import { upper, type Words, type Write, wordsOf } from "./units.ts";
+import { upper, type Words, wordsOf } from "./units.ts";
 import { inPieces, restoring } from "./value-commands.ts";
 
 /** The commands that can be divided: the number of words before their items, and that of each item. */
@@ -62,30 +62,10 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
     }
     case "XADD":
     case "XTRIM":
-      return [withPlainTrimming(args)];
+      return withPlainOptions(args);
     default:
       return divided(name, args);
   }
-}
-
-/**
- * Whether a result of `formsOf` may remove other entries than the source did. Redis 8.8 propagates `MINID ~`
- * as `MINID =` with an id that, under ACKED or DELREF, may lie below the removed entries. With ACKED, it may
- * stop before it reaches an exact MAXLEN, at a point that depends on its node layout. The import cannot tell
- * whether the client sent `~` or `=`.
- */
-export function mayTrimDifferently({ name, args }: Pick<Write, "name" | "args">): boolean {
-  if (name !== "XADD" && name !== "XTRIM") return false;
-  let [strategy, policy] = ["", ""];
-  for (let at = 2; at < args.length; at++) {
-    const option = upper(args[at]);
-    if (option === "MINID" || option === "MAXLEN") {
-      strategy = option;
-      at += ["=", "~"].includes(upper(args[at + 1])) ? 2 : 1;
-    } else if (option === "ACKED" || option === "DELREF") policy = option;
-    else if (option !== "NOMKSTREAM") break;
-  }
-  return strategy === "MINID" ? policy !== "" : strategy === "MAXLEN" && policy === "ACKED";
 }
 
 /** Reduces a deadline of Valkey as the reader of its snapshot does. */
@@ -96,9 +76,9 @@ function withFieldDeadline(args: Words, at: number): Words {
 /**
  * A source replaces approximate trimming with its exact result, but keeps LIMIT, which a replica must ignore.
  * KEEPREF is the default, and the options of idempotent producers only decided whether the source added the
- * entry.
+ * entry. Redis 8.8 also propagates a duplicate that it did not add. Only such an XADD still has the id `*`.
  */
-function withPlainTrimming(args: Words): Words {
+function withPlainOptions(args: Words): readonly Words[] {
   const kept = args.slice(0, 2);
   for (let at = 2; at < args.length; ) {
     const option = upper(args[at]);
@@ -110,9 +90,9 @@ function withPlainTrimming(args: Words): Words {
       const end = at + (["=", "~"].includes(upper(args[at + 1])) ? 3 : 2);
       kept.push(...args.slice(at, end));
       at = end;
-    } else return kept.concat(args.slice(at));
+    } else return option === "*" ? [] : [kept.concat(args.slice(at))];
   }
-  return kept;
+  return [kept];
 }
 
 /**

@@ -15,9 +15,10 @@ import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { type Job, JobError } from "../../job.ts";
-import { isUnreachable, openTemporaryFile } from "../redis/redis-link.ts";
+import { isUnreachable } from "../redis/redis-link.ts";
 import { parseRedisUrl } from "../redis/redis-url.ts";
 import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
+import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
 import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
 import { Follower } from "./follower.ts";
@@ -40,6 +41,8 @@ export interface FollowResult {
   /** The keys of the snapshots and the writes of the streams that this run has applied. */
   keys: number;
   writes: number;
+  /** Whether this run has warned of keys whose changes the source may not have propagated. */
+  mayDiffer: boolean;
 }
 
 const CAUGHT_UP_MS = 1000;
@@ -57,7 +60,7 @@ export async function followRedis(
   options: FollowOptions,
 ): Promise<FollowResult> {
   if (options.isReadOnly) await Client.runnerOf(client).expectFeature("readOnlyImports", "--read-only");
-  const result = { keys: 0, writes: 0 };
+  const result = { keys: 0, writes: 0, mayDiffer: false };
   for (let loss: BacklogLost | undefined; ; ) {
     using run = new Run(outer, client, options, result);
     try {
@@ -297,5 +300,6 @@ class Run {
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
+    this.#result.mayDiffer = applier.mayDiffer;
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { formsOf, mayTrimDifferently } from "./command-forms.ts";
+import { formsOf } from "./command-forms.ts";
+import { possibleDifference } from "./hidden-changes.ts";
 import { wordsOf } from "./units.ts";
 
 test.each([
@@ -13,8 +14,14 @@ test.each([
   ["XADD s NOMKSTREAM MINID = 5-0 9-0 ACKED v", false],
   ["XADD s ACKED 9-0 MINID 5", false],
   ["RPUSH s ACKED MINID 5", false],
-])("%s may trim differently from the source: %p", (line, expected) => {
+  ["XDELEX s delref IDS 1 1-0", true],
+  ["XDELEX DELREF ACKED IDS 1 1-0", false],
+  ["BITFIELD b OVERFLOW fail INCRBY u2 0 1", true],
+  ["BITFIELD b OVERFLOW SAT INCRBY u2 0 1", false],
+])("after %s, the copy may differ from the source: %p", (line, expected) => {
   const words = line.split(" ");
   const name = words[0]!;
-  expect(mayTrimDifferently({ name, args: formsOf(name, wordsOf(...words), 0)[0]! })).toBe(expected);
+  expect(possibleDifference({ name, args: formsOf(name, wordsOf(...words), 0)[0]! }) !== undefined).toBe(
+    expected,
+  );
 });

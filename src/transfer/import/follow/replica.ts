@@ -8,6 +8,7 @@ import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../../job.ts";
 import { ErrorReply, isUnreachable, type RedisLink } from "../redis/redis-link.ts";
 import { factsOf } from "../redis/redis-server.ts";
+import { writeTemporary } from "../redis/temporary-file.ts";
 import type { Position } from "./marks.ts";
 import { Spool } from "./spool.ts";
 
@@ -108,7 +109,7 @@ export class RedisReplica {
     let tail: Uint8Array = new Uint8Array(0);
     for (let size = 0; size < total; ) {
       const bytes = await link.bytes(total - size);
-      file.write(bytes, 0, bytes.length, size);
+      writeTemporary(file, bytes, size);
       size += bytes.length;
       this.#deps.job.progress.advance(bytes.length);
       if (mark === undefined) continue;

@@ -4,7 +4,7 @@ import { testSeed } from "../../../../test/support/seed.ts";
 import { testJob } from "../../../../test/support/test-job.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { seededRandom } from "../../../lib/prng.ts";
-import { openTemporaryFile } from "../redis/redis-link.ts";
+import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Spool } from "./spool.ts";
 
 test("bytes come out in their order, and each file is closed once it is read", () => {

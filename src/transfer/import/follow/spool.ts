@@ -1,4 +1,5 @@
 import type { FileHandle } from "../../../env/env.ts";
+import { writeTemporary } from "../redis/temporary-file.ts";
 
 export interface Received {
   readonly bytes: Uint8Array;
@@ -49,7 +50,7 @@ export class Spool {
       last = { file: last.file, start: last.end, end: last.end, receivedMs };
     if (last !== this.#last) this.#pieces.push(last);
     this.#last = last;
-    last.file.write(bytes, 0, bytes.length, last.end);
+    writeTemporary(last.file, bytes, last.end);
     last.end += bytes.length;
   }
 

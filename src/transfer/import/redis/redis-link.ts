@@ -8,6 +8,7 @@ import { type Address, formatAddress } from "../../../lib/address.ts";
 import { concatBytes, fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError } from "../../job.ts";
+import { openTemporaryFile, writeTemporary } from "./temporary-file.ts";
 
 export type RedisReply =
   | string
@@ -182,7 +183,7 @@ export class RedisLink {
       if (this.#offset === this.#chunk.length) await this.#nextChunk();
       const part = this.#take(length + 2 - at);
       if (spool === undefined) parts.push(part);
-      else spool.write(part, 0, part.length, at);
+      else writeTemporary(spool, part, at);
       at += part.length;
     }
     return spool === undefined ? concatBytes(parts).subarray(0, length) : new SpooledReply(spool, length);
@@ -234,12 +235,4 @@ export class RedisLink {
 /** Whether another connection may succeed. */
 export function isUnreachable(error: unknown): error is JobError {
   return error instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(error.code);
-}
-
-/** The open file has no name, and so nothing remains however the process ends. */
-export function openTemporaryFile({ env: { fs, random } }: Job, directory: string): FileHandle {
-  const path = `${directory}/flotilla-import-${random.below(2 ** 32)}`;
-  const file = fs.open(path, "create");
-  fs.remove(path);
-  return file;
 }

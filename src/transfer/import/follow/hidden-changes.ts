@@ -1,0 +1,39 @@
+/**
+ * Recognizes the programs whose changes Redis does not fully propagate. A real replica differs from its
+ * primary after them too, so the import can only warn.
+ */
+import { upper, type Words, type Write } from "./units.ts";
+
+/**
+ * How the copy of the write's key may differ from the source, as the rest of a sentence about the write.
+ * `undefined`: the write gives no reason to doubt it. `write` must be a result of `formsOf`.
+ */
+export function possibleDifference({ name, args }: Pick<Write, "name" | "args">): string | undefined {
+  const hasOption = (option: string): boolean => args.some((word, at) => at > 1 && upper(word) === option);
+  if ((name === "XADD" || name === "XTRIM") && mayTrimDifferently(args))
+    return "trims with ACKED or DELREF. After an exact MAXLEN with ACKED, the copy may lack acknowledged entries that Redis kept. After MINID ~, it may keep entries or pending ids that Redis removed; trim the stream again after the cut-over";
+  if (name === "XDELEX" && hasOption("DELREF"))
+    return "uses DELREF. If such a command names only entries that are already deleted, Redis does not propagate it, and the copy keeps their pending ids; XAUTOCLAIM removes them";
+  if (name === "BITFIELD" && hasOption("FAIL"))
+    return "uses OVERFLOW FAIL. If all writes of such a command fail, Redis still pads the value with zero bytes, but does not propagate that; the copy may lack the padding, or a key that has nothing else";
+  return undefined;
+}
+
+/**
+ * Whether an XADD or XTRIM may remove other entries than the source did. Redis 8.8 propagates `MINID ~`
+ * as `MINID =` with an id that, under ACKED or DELREF, may lie below the removed entries. With ACKED, it may
+ * stop before it reaches an exact MAXLEN, at a point that depends on its node layout. The import cannot tell
+ * whether the client sent `~` or `=`.
+ */
+function mayTrimDifferently(args: Words): boolean {
+  let [strategy, policy] = ["", ""];
+  for (let at = 2; at < args.length; at++) {
+    const option = upper(args[at]);
+    if (option === "MINID" || option === "MAXLEN") {
+      strategy = option;
+      at += ["=", "~"].includes(upper(args[at + 1])) ? 2 : 1;
+    } else if (option === "ACKED" || option === "DELREF") policy = option;
+    else if (option !== "NOMKSTREAM") break;
+  }
+  return strategy === "MINID" ? policy !== "" : strategy === "MAXLEN" && policy === "ACKED";
+}
