@@ -1,5 +1,5 @@
 /**
- * A cluster of version 0.4.0 with four Raft groups is upgraded while clients of both versions run
+ * A cluster of version 0.4.0 or later with four Raft groups is upgraded while clients of both versions run
  * transactions across groups. Old and new nodes take turns as the coordinator, with participants of the other
  * version, and each finishes what the other has left.
  */
@@ -86,7 +86,7 @@ function overwriting(client: Client, prefix: string): Worker {
   });
 }
 
-test.each(await releasedSources([RELEASES[3]]))(
+test.each(await releasedSources(RELEASES.slice(3)))(
   "$version: transactions across groups stay atomic with the coordinator on old and on new nodes",
   async ({ commit, main, root, featureLevel }) => {
     using data = await unpackReleased(commit);

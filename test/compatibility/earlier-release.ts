@@ -34,6 +34,13 @@ export const RELEASES = [
     nodeFile: "src/bin/node.ts",
     redisCasesFile: "test/support/server/redis-cases.ts",
   },
+  {
+    version: "0.5.0",
+    commit: "6c03f0f",
+    featureLevel: 5,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

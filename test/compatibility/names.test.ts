@@ -38,7 +38,13 @@ const CURRENT: Readonly<Record<string, (scope: string) => Promise<readonly strin
     // A command has series only once it has run, or failed.
     await redis("SET", "k", "v");
     await redis("INCR", "k");
-    return metricNames(cluster().nodes[0]!.httpPort);
+    // The series of size limits need a limit.
+    await (await cluster().connect()).limitKeyspace("1", { bytes: 1_000_000, whenFull: "evict" });
+    const names = () => metricNames(cluster().nodes[0]!.httpPort);
+    await eventually("the node reports the limit", 15_000, async () =>
+      (await names()).some((name) => name.startsWith("flotilla_keyspace_limit_bytes{")),
+    );
+    return names();
   },
   json: async (command) => {
     const client = await cluster().connect();
@@ -80,8 +86,10 @@ const lines = new Set(
     "names-1c71804.txt",
     "names-f69d13a.txt",
     "names-3286e11.txt",
+    "names-6c03f0f.txt",
     "http-f69d13a.txt",
     "http-3286e11.txt",
+    "http-6c03f0f.txt",
   ].flatMap((name) =>
     readFileSync(join(import.meta.dir, "released", name), "utf8")
       .trim()

@@ -19,6 +19,7 @@ import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
+import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
 import { restoredNode } from "./restored-node.ts";
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
@@ -170,31 +171,61 @@ test.each(COMMITS.slice(2))(
   60_000,
 );
 
-test("a cluster of 0.4.0 with four groups and four replicas, killed during transfers across groups", async () => {
-  using data = await unpackReleased("3286e11");
-  await using cluster = new ReleasedCluster(join(data.directory, "across"), ACROSS_CLUSTER);
-  for (const start of [1, 2]) {
+test.each(COMMITS.slice(3))(
+  "a cluster of %s with four groups and four replicas, killed during transfers across groups",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await using cluster = new ReleasedCluster(join(data.directory, "across"), ACROSS_CLUSTER);
+    for (const start of [1, 2]) {
+      await cluster.start();
+      const client = await cluster.connect();
+      await checkAcrossData(client);
+      expect((await client.topology()).groups).toHaveLength(4);
+      expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
+      await cluster.stop();
+    }
+  },
+  60_000,
+);
+
+test.each(COMMITS.slice(3))(
+  "a backup of %s with archived transfers across groups can be restored",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-across")));
+    await checkAcrossData(copy.client);
+  },
+  60_000,
+);
+
+test.each(COMMITS.slice(3))(
+  "an export of %s with deadlines of fields can be imported",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await withCluster({ nodes: 1 }, async (cluster) => {
+      expect(await cli(cluster.addresses(), "import", join(data.directory, "export.jsonl"))).toMatchObject({
+        code: 0,
+      });
+      await checkAcrossData(await cluster.connect());
+    });
+  },
+  60_000,
+);
+
+test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and their counters", async () => {
+  using data = await unpackReleased("6c03f0f");
+  await using cluster = new ReleasedCluster(join(data.directory, "limits"), { basePort: LIMITS_PORT });
+  for (const _ of [1, 2]) {
     await cluster.start();
     const client = await cluster.connect();
-    await checkAcrossData(client);
-    expect((await client.topology()).groups).toHaveLength(4);
-    expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
+    await checkLimitedData(client);
+    expect((await client.status()).splitting?.autoSplit).toBe(false);
     await cluster.stop();
   }
-}, 60_000);
+}, 120_000);
 
-test("a backup of 0.4.0 with archived transfers across groups can be restored", async () => {
-  using data = await unpackReleased("3286e11");
-  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-across")));
-  await checkAcrossData(copy.client);
-}, 60_000);
-
-test("an export of 0.4.0 with deadlines of fields can be imported", async () => {
-  using data = await unpackReleased("3286e11");
-  await withCluster({ nodes: 1 }, async (cluster) => {
-    expect(await cli(cluster.addresses(), "import", join(data.directory, "export.jsonl"))).toMatchObject({
-      code: 0,
-    });
-    await checkAcrossData(await cluster.connect());
-  });
-}, 60_000);
+test("a backup of 0.5.0 with size limits can be restored", async () => {
+  using data = await unpackReleased("6c03f0f");
+  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-limits")));
+  await checkLimitedData(copy.client);
+}, 120_000);

@@ -10,12 +10,14 @@ import { eventually } from "../support/eventually.ts";
 import { endOfReply } from "../support/server/random/replies.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { releasedSources } from "./earlier-release.ts";
+import { RELEASES, releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, unpackReleased } from "./released-data.ts";
 import { runProgram } from "./run-program.ts";
 
 const SUCCESS = { code: 0, errors: "" };
+/** One for each release. */
+const CLIENT_PROGRAMS = ["client.ts", ...RELEASES.slice(1).map(({ version }) => `client-${version}.ts`)];
 
 const startServer = serverPerTest();
 
@@ -82,10 +84,7 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
     using data = await unpackReleased(commit);
     await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
     const runClient = async (library: string, prefix: string) => {
-      for (const program of ["client.ts", "client-0.2.0.ts", "client-0.3.0.ts", "client-0.4.0.ts"].slice(
-        0,
-        featureLevel,
-      )) {
+      for (const program of CLIENT_PROGRAMS.slice(0, featureLevel)) {
         expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
       }
     };
