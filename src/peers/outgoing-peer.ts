@@ -96,7 +96,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #startedMs = 0;
   /** When bytes last arrived on this connection. */
   #connectionHeardMs = 0;
-  /** When bytes last arrived on this connection, or on the one that the peer opened to this node. */
+  /** When bytes last arrived from the admitted peer, on this connection or on the one that it opened. */
   #nodeHeardMs: number | undefined;
   #silence: Silence;
   /** All bytes written to this connection. */
@@ -382,7 +382,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       if (this.#phase === "preamble") rest = this.#readPreambleReply(bytes);
       if (rest === undefined || this.#connection === undefined) return;
       this.#connectionHeardMs = this.#deps.env.clock.nowMs();
-      this.#nodeHeardMs = this.#connectionHeardMs;
+      // Until the peer's hello, the bytes may come from another node that has taken over the address.
+      if (this.#phase === "ready") this.#nodeHeardMs = this.#connectionHeardMs;
       this.#silence.end();
       this.#reader.push(rest);
       // Handling a frame may end the connection.
@@ -517,6 +518,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#phase = "ready";
+    this.#nodeHeardMs = this.#connectionHeardMs;
     this.#hello = hello;
     this.#takesParts = this.#supports("messageParts");
     this.#takesAges = this.#supports("commitAges");

@@ -224,6 +224,14 @@ test("nodes connect in any order of their starts, and log it", async () => {
   expect(status!.lastHeardMs).toBeLessThan(1_000);
 });
 
+test("the refusals of another node at a peer's address are no sign of life", async () => {
+  const successor = await new Node(nodeId("c"), []).start(0);
+  const a = await new Node(A, [[B, { host: "127.0.0.1", port: successor.listener.port }]]).start(0);
+  nodes.push(a, successor);
+  await waitFor(() => a.refusals.length > 0);
+  expect(a.peers.status()).toMatchObject([{ id: B, connected: false, lastHeardMs: null }]);
+});
+
 describe("certificates", () => {
   const certificates = new TestCertificates("a", "b", "c").expired("old-b");
   const foreign = new TestCertificates("b");
