@@ -54,3 +54,10 @@ test("an unusable directory or certificate is reported in one line", () => {
     errors: expect.stringMatching(/^.* is not a PEM certificate.*\n$/),
   });
 });
+
+test("the error about an unquoted space names the extra word", () => {
+  expect(certs(first.directory, "node", "n1", "--host", "db1.example,", "db2.example")).toEqual({
+    code: 2,
+    errors: expect.stringMatching(/^unexpected "db2.example".*quotes/),
+  });
+});

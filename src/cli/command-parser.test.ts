@@ -41,7 +41,7 @@ test("help on an unknown command, and a line without a command, are usage errors
 
 test("missing and extra arguments are refused before any node is asked", () => {
   expect(messageOf("get")).toBe("missing required argument 'key'. See help.");
-  expect(messageOf("get a b")).toStartWith("too many arguments for 'get'.");
+  expect(messageOf("get a b")).toStartWith("too many arguments for 'get'");
   expect(messageOf("mput a 1 b")).toBe("mput takes pairs of a key and a value: the last key has no value.");
   expect(messageOf("incr a x")).toBe('the number to add is "x", which is not a whole number.');
   expect(messageOf("scan --limit 0")).toBe("--limit is 0: it must be at least 1.");
@@ -51,6 +51,18 @@ test("missing and extra arguments are refused before any node is asked", () => {
   expect(messageOf("cas a b")).toContain("the expected value and the new value");
   expect(messageOf("cas a b c --delete")).toContain("takes the key and the expected value:");
   expect(messageOf("cas a --if-absent --delete")).toContain("would change nothing");
+});
+
+test.each([
+  ["keyspace change 1 --max-size 2 gb", "keyspace", "gb"],
+  ["--json restore backup --prefix a --only-missing --since 2026-12-30 00:59", "restore", "00:59"],
+  ["set k v --ttl 10 m", "put", "m"],
+  ["doctor größe", "doctor", "größe"],
+])("the error about %s names the extra word, and suggests quotes", (line, command, word) => {
+  expect(parsed(line, "cli")).toEqual({
+    kind: "usage",
+    message: `too many arguments for '${command}': unexpected "${word}". Put quotes around a value with spaces. See help ${command}.`,
+  });
 });
 
 test("a key may begin with a dash after -- or in quotes, and a number may be negative", () => {

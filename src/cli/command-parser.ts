@@ -10,6 +10,7 @@ import { Command as CommanderCommand, CommanderError } from "commander";
 import { version } from "../../package.json";
 import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { excessArgument } from "../lib/excess-argument.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { type Action, type Command, type JobAction, type Options, UsageError } from "./command.ts";
 import { COMMAND_GROUPS } from "./commands.ts";
@@ -83,14 +84,9 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
     const typed = args[commandPosition(args)] ?? "";
     // The prompt tries the Redis command by itself.
     const hasTwin = surface !== "repl" && findCommand(typed) !== undefined && isRedisCommand(typed);
-    const twin = hasTwin ? ` For the Redis command, type redis ${typed} ...` : "";
-    if (error instanceof UsageError)
-      return {
-        kind: "usage",
-        message:
-          escapeControls(error.message) +
-          (args.slice(commandPosition(args)).some((word) => word.startsWith("--")) ? "" : twin),
-      };
+    const hasOptions = args.slice(commandPosition(args)).some((word) => word.startsWith("--"));
+    const twin = hasTwin && !hasOptions ? ` For the Redis command, type redis ${typed} ...` : "";
+    if (error instanceof UsageError) return { kind: "usage", message: escapeControls(error.message) + twin };
     if (!(error instanceof CommanderError)) throw error;
     if (error.code === "commander.helpDisplayed" && !asksForHelp(args, surface)) {
       return { kind: "usage", message: MISPLACED_HELP };
@@ -101,11 +97,10 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
       const help = args.indexOf("help");
       return parseLine(help < 0 ? [] : words.slice(help + 1), surface, name);
     }
+    if (error.code === "commander.excessArguments")
+      return { kind: "usage", message: excessMessage(program, typed) + twin };
     const shown = error.code === "commander.unknownCommand" ? withRedisSuggestions(program, error) : error;
-    return {
-      kind: "usage",
-      message: usageMessage(shown, surface, typed) + (error.code === "commander.excessArguments" ? twin : ""),
-    };
+    return { kind: "usage", message: usageMessage(shown, surface) };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
   return { kind: "action", ...planned, settings: settingsOf(program.opts()) };
@@ -259,10 +254,15 @@ function optionBytes(options: Record<string, string | true>): Options {
   );
 }
 
-function usageMessage(error: CommanderError, surface: Surface, command: string): string {
+function excessMessage(program: CommanderCommand, typed: string): string {
+  const name = findCommand(typed)?.name ?? typed;
+  const word = escapeControls(fromUtf8(toBytes(excessArgument(program))));
+  return `too many arguments for '${name}': unexpected "${word}". Put quotes around a value with spaces. See help ${name}.`;
+}
+
+function usageMessage(error: CommanderError, surface: Surface): string {
   const text = fromUtf8(toBytes(error.message.replace(/^error: /, ""))).replaceAll("\n", " ");
-  const topic = error.code === "commander.excessArguments" ? findCommand(command)?.name : undefined;
-  const help = topic !== undefined ? `help ${topic}` : surface !== "repl" ? "--help" : "help";
+  const help = surface !== "repl" ? "--help" : "help";
   const dash =
     error.code === "commander.unknownOption" ? " Put -- before keys and values that begin with a dash." : "";
   return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.`;

@@ -31,7 +31,10 @@ export interface NodeConfig {
   readonly seeds?: readonly string[];
   /** The member in whose place the node joins. */
   readonly replaces?: NodeId | undefined;
-  /** Proves that the node may join a cluster with users. */
+  /**
+   * Proves that the node may join a cluster with users. Empty once the node has joined, because the setting
+   * still tells the node to expect users.
+   */
   readonly joinToken?: string | undefined;
   /** The number of a start that ran on another data directory, which this one replaces. */
   readonly supersedeStart?: number | undefined;

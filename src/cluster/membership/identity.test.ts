@@ -149,6 +149,7 @@ test("a directory says where its node was started, and with which labels", () =>
     labels: { zone: "x" },
     security: { requires: [] },
     isDerived: false,
+    isMember: true,
   });
 });
 

@@ -212,12 +212,13 @@ export function knownNodeIn(fs: FileSystem, directory: string): KnownNode | unde
   const identity = identityIn(fs, directory);
   if (identity === undefined) return undefined;
   const { node: id, lastStart, initialMembers, metadata } = identity;
-  if (lastStart !== undefined) return { id, ...lastStart, isDerived: false };
+  const isMember = initialMembers.length > 0 || metadata.clusterId !== "";
+  if (lastStart !== undefined) return { id, ...lastStart, isDerived: false, isMember };
   const fact = metadata.nodes[id];
   const address = fact?.address ?? initialMembers.find((member) => member.id === id)?.address;
   const listens = address === undefined ? undefined : parseAddress(address);
   if (address === undefined || listens === undefined) return undefined;
-  return { id, ...listens, address, labels: fact?.labels ?? {}, isDerived: true };
+  return { id, ...listens, address, labels: fact?.labels ?? {}, isDerived: true, isMember };
 }
 
 /**
@@ -292,6 +293,8 @@ export interface KnownNode extends LastStart {
    * last.
    */
   readonly isDerived: boolean;
+  /** The node has joined a cluster, or is one of its initial members. */
+  readonly isMember: boolean;
 }
 
 /** What the next start finds as the last one. */

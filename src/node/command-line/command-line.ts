@@ -7,6 +7,7 @@ import { Command, CommanderError } from "commander";
 import { version } from "../../../package.json";
 import { FileError } from "../../env/env.ts";
 import { expandHome } from "../../env/home-path.ts";
+import { excessArgument } from "../../lib/excess-argument.ts";
 import { withoutUrlPassword } from "../../lib/url-password.ts";
 import { numberFrom, SettingError } from "../../settings/setting.ts";
 
@@ -50,7 +51,9 @@ export function parseOptions<Options extends object>(command: Command, args: rea
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) throw new Stop(output.trimEnd(), EXIT_OK);
     if (error.code === "commander.excessArguments") {
-      throw new Stop(`unexpected "${command.args[0]}": every setting has a flag, see --help`);
+      throw new Stop(
+        `unexpected "${excessArgument(command)}": every setting has a flag, and a value with spaces needs quotes; see --help`,
+      );
     }
     throw new Stop(sentence(error.message));
   }

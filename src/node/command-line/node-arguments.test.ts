@@ -151,8 +151,11 @@ describe("flags", () => {
       "--election-timeout-ms (250) must be at least 3 times --heartbeat-ms (100): a leader must keep its leadership when two heartbeats are lost",
       ["--id", "n1", "--election-timeout-ms", "250"],
     ],
-    ['unexpected "n1": every setting has a flag, see --help', ["n1"]],
-    ['unexpected "redis://(redacted)@h": every setting has a flag, see --help', ["redis://app:hunter2@h"]],
+    ['unexpected "n1": every setting has a flag, and a value with spaces needs quotes; see --help', ["n1"]],
+    [
+      'unexpected "redis://(redacted)@h": every setting has a flag, and a value with spaces needs quotes; see --help',
+      ["redis://app:hunter2@h"],
+    ],
     ["--id is missing: each node needs a name, for example --id n1", ["--port", "7001"]],
     ['--id must be 1 to 64 letters, digits, dots, _ or -, found "n 1"', ["--id", "n 1"]],
     ['--id must be 1 to 64 letters, digits, dots, _ or -, found ".."', ["--id", ".."]],
@@ -196,6 +199,7 @@ describe("a restart", () => {
     address: "10.0.0.1:17799",
     labels: { zone: "x" },
     isDerived: false,
+    isMember: true,
   };
   const restarted = (last: Partial<typeof LAST>, ...argv: string[]): NodeConfig => {
     const parsed = parseNodeConfig(argv, () => ({ ...LAST, ...last }));
@@ -204,7 +208,7 @@ describe("a restart", () => {
   };
 
   test("needs only the data directory", () => {
-    const { isDerived, ...told } = LAST;
+    const { isDerived, isMember, ...told } = LAST;
     expect(restarted({}, "--data", "/d")).toMatchObject({ ...told, dataDirectory: "/d", members: [] });
     expect(restarted({}, "--id", "n1")).toMatchObject({ ...told, dataDirectory: "./data/n1" });
   });
@@ -226,6 +230,14 @@ describe("a restart", () => {
     const last = { isDerived: true };
     expect(restarted(last, "--id", "n1")).toMatchObject({ host: "10.0.0.1", port: 17_799 });
     expect(restarted(last, "--id", "n1", "--host", "0.0.0.0")).toMatchObject({ port: 7001 });
+  });
+
+  test("needs the join token only until the node has joined", () => {
+    const flags = ["--id", "n1", "--join", "a:1"];
+    const withToken = [...flags, "--join-token-file", join(directory, "deleted")];
+    expect(restarted({}, ...withToken).joinToken).toBe("");
+    expect(restarted({}, ...flags).joinToken).toBeUndefined();
+    expect(() => restarted({ isMember: false }, ...withToken)).toThrow("--join-token-file can't be read");
   });
 
   test("remembers the node to replace, unless --join is given again", () => {

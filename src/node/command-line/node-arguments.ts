@@ -148,7 +148,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     http: httpConfigOf(settings, host, port),
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
-    ...(seeds === undefined ? {} : { seeds, joinToken: settings.get("joinTokenFile") }),
+    ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
     supersedeStart: settings.get("supersedeStart"),
     shards: settings.get("shards"),
@@ -167,6 +167,12 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     logFormat: settings.get("logFormat"),
     timings: settings.timings(),
   };
+}
+
+/** A member has used its token, so the file may be gone. */
+function joinTokenOf(settings: Settings, known: KnownNode | undefined): string | undefined {
+  const isUsed = known?.isMember === true && settings.textOf("joinTokenFile") !== undefined;
+  return isUsed ? "" : settings.get("joinTokenFile");
 }
 
 /**

@@ -19,7 +19,12 @@ function restart(flags: readonly string[], path = file): NodeConfig | string {
   const files = ["--tls-cert", "--tls-key", "--tls-ca", "--cluster-secret-file"];
   const first = parseNodeConfig(["--id", "n1", ...files.flatMap((flag) => [flag, relative(".", path)])]);
   if (first.kind === "stop") throw new Error(first.text);
-  const known = { ...lastStartOf(first.config, ["auth", "tls"]), id: first.config.id, isDerived: false };
+  const known = {
+    ...lastStartOf(first.config, ["auth", "tls"]),
+    id: first.config.id,
+    isDerived: false,
+    isMember: true,
+  };
   const second = parseNodeConfig(["--data", directory, ...flags], () => known);
   return second.kind === "run" ? second.config : second.text;
 }

@@ -76,7 +76,7 @@ export class Settings {
 
   /** `undefined`: not set. Throws `Stop` for an invalid value. */
   get<Key extends SettingKey>(key: Key): SettingValue<Key> | undefined {
-    const text = this.#flags[key] ?? this.#variables[key] ?? this.#file[key];
+    const text = this.textOf(key);
     if (text === undefined) return undefined;
     try {
       // The value of a switch is a boolean.
@@ -85,6 +85,11 @@ export class Settings {
       if (error instanceof SettingError) throw new Stop(`${this.nameOf(key)} ${error.message}`);
       throw error;
     }
+  }
+
+  /** The text that is set, without parsing it. */
+  textOf(key: SettingKey): string | undefined {
+    return this.#flags[key] ?? this.#variables[key] ?? this.#file[key];
   }
 
   /** The value that is set, or the default of the table. */
