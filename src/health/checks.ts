@@ -20,6 +20,7 @@ import {
 } from "./growth.ts";
 import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
+import { checkRemovals } from "./removals.ts";
 import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
@@ -36,7 +37,7 @@ import { upgradeText } from "./upgrade.ts";
 type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 
 export const CHECKS: Readonly<Record<string, Check>> = {
-  nodes: (status) => [...checkNodes(status), ...checkReplacements(status)],
+  nodes: (status) => [...checkNodes(status), ...checkReplacements(status), ...checkRemovals(status)],
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
   disks: checkDisks,

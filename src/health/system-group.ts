@@ -8,6 +8,14 @@ export function hasSystemLeader({ nodes }: Pick<ClusterStatus, "nodes">): boolea
   return nodes.some(({ status }) => status?.shards.some(({ shard, role }) => shard < 0 && role === "leader"));
 }
 
+/** The voters of the system group, as its leader reports them; `undefined` if it has no leader. */
+export function systemVotersOf({ nodes }: Pick<ClusterStatus, "nodes">): readonly string[] | undefined {
+  const leader = nodes
+    .flatMap(({ status }) => status?.shards ?? [])
+    .find(({ shard, role }) => shard < 0 && role === "leader");
+  return leader && [...leader.voters, ...leader.outgoing];
+}
+
 /**
  * The system group has up to five voters, so it can be the weakest group although no replica of a shard is
  * missing.

@@ -3,10 +3,15 @@ import { expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "../../src/client/client.ts";
 import { AUDIT_FILE } from "../../src/cluster/access/audit-log.ts";
+import { systemVotersOf } from "../../src/health/system-group.ts";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
+import { NodeProcess } from "../support/node-process.ts";
+import { commandOf } from "../support/programs.ts";
 
 const WAIT_MS = 30_000;
 const POLL_MS = 250;
@@ -58,6 +63,59 @@ test("a node joins in place of another one, and is told that it lacks the secret
     await shows("status", "groups: 1,");
     expect((await run("get", "k")).output).toBe('"v"\n');
   }).finally(() => rmSync(directory, { recursive: true }));
+}, 120_000);
+
+test("a replacement of a dead node at its address survives slips, and can be cancelled", async () => {
+  await withCluster({ shards: "default" }, async (cluster) => {
+    const { run, shows } = operatorOf(cluster);
+    const [n1, n3] = [cluster.node("n1"), cluster.node("n3")];
+    await n3.kill();
+    const flags = ["--data", `${n3.dataDirectory}-next`, "--join", n1.address, "--replaces", "n3"];
+    const n4 = new NodeProcess("n4", n3.port, flags);
+    cluster.nodes = [...cluster.nodes, n4];
+    await n4.start();
+    const client = await connect({ addresses: [n1.address] });
+    try {
+      for (const [node, successor] of [
+        ["n4", "n3"],
+        ["n1", "n4"],
+      ] as const)
+        await expect(client.replaceNode(node, successor)).rejects.toThrow("n4 has joined to replace n3");
+      await eventually(
+        "n4 votes in the system group",
+        WAIT_MS,
+        async () => {
+          const voters = systemVotersOf(await client.status());
+          return voters?.includes("n4") === true && !voters.includes("n3");
+        },
+        POLL_MS,
+      );
+    } finally {
+      client.close();
+    }
+    await shows("status", "n3: the node is down");
+    // Without a terminal, the command warns and continues.
+    expect((await run("member", "remove", n3.address)).errors).toContain("is the address of n3 and n4");
+
+    const cure = "Stop n4, which uses the address of n3, and start n3.";
+    const removal = new CommandProcess(
+      [...commandOf("cli"), "--addr", n1.address, "remove", "n4", "--wait"],
+      ".",
+    );
+    try {
+      await removal.says(new RegExp(`^warning: .*${cure}`, "m"));
+      await shows("doctor", "n4: was removed, but no running member can take its place");
+      await shows("doctor", cure);
+      expect((await run("members")).output).toMatch(/^n4 .*removed/m);
+      await removal.says(new RegExp(`waiting for .*\n${cure}`));
+      await n4.kill();
+      await n3.start();
+      expect(await removal.exitCode()).toBe(0);
+    } finally {
+      await removal.kill();
+    }
+    await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
+  });
 }, 120_000);
 
 test("a cluster grows to five nodes and shrinks again with one group", async () => {

@@ -181,6 +181,31 @@ test("a node and its replacement count as one", () => {
   expect(costOfLeaving(replacing, "n1")).toContain("2 nodes are left");
 });
 
+test.each(["replace n3 n9", "replace n3 n3"])(
+  "%s leaves its error to the cluster, without a warning",
+  async (line) => {
+    const { errors, questions } = await operatorOf(three).run(line.split(" "), "y");
+    expect([errors.includes("warning"), questions]).toEqual([false, 0]);
+  },
+);
+
+test("a node that is already removed causes no warning", () => {
+  expect(costOfLeaving(statusOf({ n1: "member", n2: "member", n3: "removed" }), "n3")).toBeUndefined();
+});
+
+test.each(["replace n4 n3", "replace n1 n4"])(
+  "%s is refused while n4 replaces n3, whatever version the nodes run",
+  async (line) => {
+    expect(await operatorOf(replacing).run([...line.split(" "), "--yes"])).toMatchObject({
+      code: 1,
+      changes: 0,
+      errors: expect.stringMatching(
+        /^error: n4 has joined to replace n3; complete that with "flotilla replace n3 n4"/,
+      ),
+    });
+  },
+);
+
 test("remove lowers the number of replicas only if a person agrees", async () => {
   const { run, replicas } = operatorOf({
     ...four,

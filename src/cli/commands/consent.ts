@@ -1,9 +1,10 @@
-/** Changes that reduce redundancy: what they cost, and whether the user accepts that. */
+/** Risky changes: what they cost in redundancy, and whether the user accepts their warnings. */
 
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
+import { howToRelieve } from "../../health/removals.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
@@ -18,25 +19,35 @@ export function refused(reason: string): Reply {
   return textReply(false, reason, { changed: false, reason });
 }
 
-/**
- * Whether to go on with a change. If it costs redundancy, the user is warned, and on a terminal asked.
- * Scripts are only warned, so that they keep working.
- */
+/** Whether to go on with a change whose warnings depend on the status. See `acceptsWarnings`. */
 export async function isAccepted(
-  { client, warn, ask }: CommandContext,
-  { yes }: Options,
-  costOf: (status: ClusterStatus) => string | undefined,
+  context: CommandContext,
+  options: Options,
+  warningsOf: (status: ClusterStatus) => readonly (string | undefined)[],
 ): Promise<boolean> {
-  let cost: string | undefined;
+  let status: ClusterStatus;
   try {
-    cost = costOf(await client.status());
+    status = await context.client.status();
   } catch (error) {
-    // The change itself reports what is wrong.
     if (!(error instanceof FlotillaError)) throw error;
+    // The change itself reports what is wrong.
+    return true;
   }
-  if (cost === undefined) return true;
-  warn(`warning: ${cost}`);
-  if (yes !== undefined || ask === undefined) return true;
+  return acceptsWarnings(context, options, warningsOf(status));
+}
+
+/**
+ * Prints the warnings that are defined, and then asks once on a terminal. Scripts are only warned, so that
+ * they keep working.
+ */
+export async function acceptsWarnings(
+  { warn, ask }: CommandContext,
+  { yes }: Options,
+  warnings: readonly (string | undefined)[],
+): Promise<boolean> {
+  const given = warnings.filter((warning) => warning !== undefined);
+  for (const warning of given) warn(`warning: ${warning}`);
+  if (given.length === 0 || yes !== undefined || ask === undefined) return true;
   return isConfirmed(ask, "Continue?");
 }
 
@@ -50,8 +61,9 @@ export async function isConfirmed(
 /** What it costs when `node` gives up all its replicas, as sentences; `undefined`: no redundancy. */
 export function costOfLeaving(status: ClusterStatus, node: string): string | undefined {
   const { nodes, shards, redundancy } = status;
-  // A node of the first release does not send it.
-  if (redundancy === undefined || !nodes.some(({ id }) => id === node)) return undefined;
+  const leaving = nodes.find(({ id, standing }) => id === node && standing !== "removed");
+  // A node of the first release does not send the redundancy.
+  if (redundancy === undefined || leaving === undefined) return undefined;
   const { replicas, toleratedFailures } = redundancy;
   const present = nodes.filter(({ standing }) => standing !== "removed");
   const down = present
@@ -84,6 +96,11 @@ export function costOfLeaving(status: ClusterStatus, node: string): string | und
   }
   if (toleratedFailures === 0 && costs.length > 0 && !down.includes(node)) {
     costs.push(`Keep ${node} running until status shows that it holds no shards.`);
+  }
+  if (leaving.replaces !== undefined && down.includes(leaving.replaces)) {
+    costs.push(
+      `${node} may be unable to leave while ${leaving.replaces} is down. ${howToRelieve(status, node)}`,
+    );
   }
   return costs.length === 0 ? undefined : costs.join(" ");
 }

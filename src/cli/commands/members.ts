@@ -1,4 +1,7 @@
 /** The commands that take nodes out of use, and that move replicas and leaders. */
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { FlotillaError } from "../../client/client.ts";
+import { faultOfSuccessor } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
@@ -6,9 +9,11 @@ import { placementReply } from "../views/placement.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 import { costOfLeaving, DECLINED, isAccepted, YES } from "./consent.ts";
 import { parseGroup, resolveShard } from "./group-argument.ts";
-import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
+import { addressOfNode, doubtAboutAddress, idOfNode, NODE } from "./nodes.ts";
 import { offerFewerReplicas } from "./replica-count.ts";
 import { untilVacated, WAIT } from "./waiting.ts";
+
+type Warnings = readonly (string | undefined)[];
 
 const reminderAbout = (node: string): string =>
   `note: update the clients, load balancers and monitoring that use the address of ${node}`;
@@ -34,7 +39,8 @@ export const MEMBER_COMMANDS: readonly Command[] = [
           await client.undrainNode(name);
           return textReply(true, `${name} may hold shards again`, { undrained: name });
         }
-        if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
+        if (!(await isAccepted(context, options, (status) => warningsOnLeaving(status, node!, name))))
+          return DECLINED;
         await client.drainNode(name);
         if (options.wait) await untilVacated(context, name);
         const text = options.wait ? `drained ${name}` : `draining ${name}; status shows how far it is`;
@@ -56,7 +62,8 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       ([node], options) =>
       async (context) => {
         const name = await idOfNode(context.client, fromUtf8(node!));
-        if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
+        if (!(await isAccepted(context, options, (status) => warningsOnLeaving(status, node!, name))))
+          return DECLINED;
         await context.client.removeNode(name);
         context.warn(reminderAbout(name));
         await offerFewerReplicas(context, options, name);
@@ -84,7 +91,11 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       async (context) => {
         const name = await idOfNode(context.client, fromUtf8(node!));
         const next = await idOfNode(context.client, fromUtf8(successor!));
-        if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
+        const warningsOf = (status: ClusterStatus): Warnings =>
+          mayReplace(status, name, next)
+            ? [doubtAboutOrder(status, name, next), ...warningsOnLeaving(status, node!, name)]
+            : [];
+        if (!(await isAccepted(context, options, warningsOf))) return DECLINED;
         await context.client.replaceNode(name, next);
         context.warn(reminderAbout(name));
         if (options.wait) await untilVacated(context, name);
@@ -133,3 +144,29 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     },
   },
 ];
+
+/** `typed`: the argument that named `node`. */
+function warningsOnLeaving(status: ClusterStatus, typed: Uint8Array, node: string): Warnings {
+  return [doubtAboutAddress(status, fromUtf8(typed), node), costOfLeaving(status, node)];
+}
+
+/**
+ * `false` if the cluster will refuse the replacement, so that a warning would only hide its error. Throws if
+ * the replacement contradicts one that has begun, because nodes before 0.6.0 would carry it out.
+ */
+function mayReplace({ nodes }: ClusterStatus, node: string, successor: string): boolean {
+  const find = (name: string) => nodes.find(({ id }) => id === name);
+  const old = find(node);
+  if (old === undefined || old.standing === "removed") return false;
+  if (node === successor || find(successor)?.standing !== "member") return false;
+  const fault = faultOfSuccessor(node, successor, (id) => find(id)?.replaces);
+  if (fault !== undefined) throw new FlotillaError("BAD_REQUEST", fault, "notDone");
+  return !nodes.some(({ id, replaces }) => replaces === node && id !== successor);
+}
+
+function doubtAboutOrder({ nodes }: ClusterStatus, node: string, successor: string): string | undefined {
+  const responds = (name: string): boolean => nodes.some(({ id, status }) => id === name && status !== null);
+  return responds(node) && !responds(successor)
+    ? `this removes ${node}, which is running, in favor of ${successor}, which does not respond. To remove ${successor}, run: flotilla replace ${successor} ${node}`
+    : undefined;
+}

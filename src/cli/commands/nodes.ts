@@ -1,5 +1,5 @@
 /** Commands take a node by its id or by its address. */
-import type { TopologyNode } from "../../../protocol/messages.ts";
+import type { ClusterStatus, TopologyNode } from "../../../protocol/messages.ts";
 import { type Client, FlotillaError } from "../../client/client.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { CommandArgument } from "../command.ts";
@@ -23,6 +23,14 @@ export async function addressOfNode(client: Client, name: string, advice = ""): 
 export async function idOfNode(client: Client, name: string): Promise<string> {
   if (parseAddress(name) === undefined) return name;
   return (await find(client, name, ({ address }) => address === name)).id;
+}
+
+/** A warning if `name` is the address of several nodes, as after a replacement. It was resolved to `id`. */
+export function doubtAboutAddress({ nodes }: ClusterStatus, name: string, id: string): string | undefined {
+  const sharers = nodes.filter(({ address }) => address === name).map((node) => node.id);
+  return sharers.length < 2
+    ? undefined
+    : `${name} is the address of ${sharers.join(" and ")}, and here means ${id}.`;
 }
 
 async function find(

@@ -9,7 +9,7 @@ import { type Action, type Command, type Options, UsageError } from "../command.
 import { textReply } from "../reply.ts";
 import { costOfLearners, DECLINED, isAccepted, YES } from "./consent.ts";
 import { parseGroup, resolveShard } from "./group-argument.ts";
-import { idOfNode, NODE } from "./nodes.ts";
+import { doubtAboutAddress, idOfNode, NODE } from "./nodes.ts";
 
 interface Change {
   readonly ask: (client: Client, node: string, options: { readonly shard?: number }) => Promise<boolean>;
@@ -84,7 +84,10 @@ function planMember(args: readonly Uint8Array[], options: Options): Action {
     const node = await idOfNode(context.client, name!);
     // The other actions keep the number of replicas, or are refused.
     if (action === "remove") {
-      const costOf = (status: ClusterStatus) => costOfLearners(status, node, shard);
+      const costOf = (status: ClusterStatus) => [
+        doubtAboutAddress(status, name!, node),
+        costOfLearners(status, node, shard),
+      ];
       if (!(await isAccepted(context, options, costOf))) return DECLINED;
     }
     const groups = groupRanges(await context.client.topology());

@@ -4,6 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { type Client, FlotillaError } from "../../client/client.ts";
 import { isElecting } from "../../health/electing.ts";
+import { remedyIfStuck } from "../../health/removals.ts";
+import { systemVotersOf } from "../../health/system-group.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption } from "../command.ts";
 
@@ -45,17 +47,17 @@ export async function untilVacated(context: CommandContext, node: string): Promi
     wasLeaving = isLeaving;
     return remainingWork(status, node);
   };
-  await untilDone(context, remaining, { expectedDown: node });
+  await untilDone(context, remaining, { leaving: node });
 }
 
 /**
  * Resolves with the first status in which nothing is `remaining`. Meanwhile it reports what remains and which
- * nodes are silent, except for `expectedDown`. Rejects if the cluster stays unreachable.
+ * nodes are silent, except for the one that is `leaving`. Rejects if the cluster stays unreachable.
  */
 export async function untilDone(
   { client, warn }: CommandContext,
   remaining: (status: ClusterStatus) => string | undefined,
-  { expectedDown = "", firstReportMs = PROGRESS_EVERY_MS } = {},
+  { leaving = "", firstReportMs = PROGRESS_EVERY_MS } = {},
 ): Promise<ClusterStatus> {
   let reportAtMs = performance.now() + firstReportMs;
   let failures = 0;
@@ -74,9 +76,11 @@ export async function untilDone(
     if (performance.now() < reportAtMs) continue;
     reportAtMs = performance.now() + PROGRESS_EVERY_MS;
     const silent = status.nodes
-      .filter((other) => other.status === null && other.id !== expectedDown)
+      .filter((other) => other.status === null && other.id !== leaving)
       .map(({ id }) => id);
     warn(`waiting for ${left}${silent.length === 0 ? "" : `; no response from ${silent.join(", ")}`}`);
+    const remedy = remedyIfStuck(status, leaving);
+    if (remedy !== undefined) warn(remedy);
   }
 }
 
@@ -85,9 +89,6 @@ function remainingWork({ nodes, shards }: ClusterStatus, node: string): string |
   if (held > 0) return `${counted(held, "shard")} to move off ${node}`;
   // Only a leader is certain to know the members of its group.
   if (shards.some(({ leader }) => leader === null)) return "all shards to have a leader";
-  const system = nodes
-    .flatMap(({ status }) => status?.shards ?? [])
-    .find(({ shard, role }) => shard < 0 && role === "leader");
-  const mayVote = system === undefined || [...system.voters, ...system.outgoing].some((id) => id === node);
+  const mayVote = systemVotersOf({ nodes })?.includes(node) ?? true;
   return mayVote ? `${node} to give up its vote in the system group` : undefined;
 }

@@ -11,6 +11,7 @@ import {
 import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
+import { faultOfSuccessor } from "../../health/replacements.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import {
@@ -22,6 +23,7 @@ import {
   type NodeFact,
   type NodeState,
   type ReplicaSet,
+  replacedBy,
   replicaNodesOf,
   SYSTEM_VOTERS_MAX,
   type SystemCommand,
@@ -680,7 +682,12 @@ export class Membership {
     const command: SystemCommand = { kind: "changeState", node, state: stateAfter(request), successor };
     if (request.action === "replace" && successor === "")
       return "replace needs the name of the node that takes over";
-    return faultOf(this.#metadata, command) ?? command;
+    // `faultOf` also decides whether a log entry applies, so it must accept what earlier versions accept.
+    return (
+      faultOf(this.#metadata, command) ??
+      faultOfSuccessor(node, successor, (id) => replacedBy(this.#metadata.nodes, id)) ??
+      command
+    );
   }
 
   isDone(request: ChangeMember): boolean {

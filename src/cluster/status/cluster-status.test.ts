@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { nodeId } from "../../../protocol/ids.ts";
+import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { NO_REQUIREMENTS } from "../../../protocol/requirements.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -173,7 +173,7 @@ test("a shard is unavailable if none of its replicas answers", () => {
 test("a removed node is listed as long as it holds shards", () => {
   const known = members.map((member) => ({ ...member, state: "member" as const }));
   const unknown = { id: nodeId("n9"), address: "n9:7001", state: "member" as const };
-  const shown = (n3Holds: boolean): string[] => {
+  const shown = (n3Holds: boolean, systemVoters: readonly NodeId[] = []): string[] => {
     const voters = members.slice(0, n3Holds ? 3 : 2).map(({ id }) => id);
     const set = {
       version: 1,
@@ -185,6 +185,7 @@ test("a removed node is listed as long as it holds shards", () => {
     };
     const metadata = {
       ...NO_METADATA,
+      systemVoters,
       nodes: { n3: { address: "n3:7001", labels: {}, state: "removed" as const, successor: "" as const } },
       shards: [{ ...set, shards: shardRange(0), current: { ...set.current, term: 1, index: 1 } }],
     };
@@ -194,6 +195,7 @@ test("a removed node is listed as long as it holds shards", () => {
   };
   expect(shown(true)).toEqual(["n1", "n2", "n3"]);
   expect(shown(false)).toEqual(["n1", "n2"]);
+  expect(shown(false, [nodeId("n3")])).toEqual(["n1", "n2", "n3"]);
 });
 
 test.each([

@@ -35,14 +35,15 @@ export interface ClusterMember {
   readonly load: NodeLoad | undefined;
 }
 
-/** The members of the cluster, and removed nodes that still hold replicas. */
+/** The members of the cluster, and removed nodes that still hold replicas or vote in the system group. */
 export function listedMembers({
   nodes,
   connected,
   metadata,
 }: Pick<Membership, "nodes" | "connected" | "metadata">): readonly KnownNode[] {
   const isLeaving = (id: NodeId): boolean =>
-    metadata.nodes[id]?.state === "removed" && metadata.shards.some((set) => isReplicaNode(set, id));
+    metadata.nodes[id]?.state === "removed" &&
+    (metadata.systemVoters.includes(id) || metadata.shards.some((set) => isReplicaNode(set, id)));
   return connected.filter(({ id }) => nodes.some((node) => node.id === id) || isLeaving(id));
 }
 

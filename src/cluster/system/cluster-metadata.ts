@@ -21,6 +21,7 @@ import {
   type RequirementState,
 } from "../../../protocol/requirements.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
+import { howToEndReplacement } from "../../health/replacements.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import type { SplitRequest } from "../../replica/split/split-proposer.ts";
 import {
@@ -357,10 +358,7 @@ function unfinishedReplacement(
   except = "",
 ): string | undefined {
   const next = old && Object.keys(nodes).find((id) => id !== except && replacedBy(nodes, id) === old);
-  return (
-    next &&
-    `${next} has joined to replace ${old}; complete that with "flotilla replace ${old} ${next}", or cancel it with "flotilla remove ${next}"`
-  );
+  return next && howToEndReplacement(old, next);
 }
 
 function faultOfLevel(
