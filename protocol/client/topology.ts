@@ -15,6 +15,7 @@ import {
   text,
   whole,
 } from "../schema.ts";
+import { type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
 
 /** `draining`: the node's replicas move to other nodes; `removed`: it left the cluster forever. */
 export type NodeStanding = (typeof NODE_STANDINGS)[number];
@@ -60,6 +61,11 @@ const topology = {
   timeMs: optional(number),
   /** The feature level of the cluster. Missing below level 3. */
   featureLevel: optional(number),
+  /**
+   * The size limit of the default keyspace, which is in no list of keyspaces. Missing if it has none, and
+   * before 0.6.0. Like the time, it is no part of `view`.
+   */
+  defaultLimit: optional<SizeLimit | undefined>(sizeLimitSchema),
   nodes: list(record<TopologyNode>(topologyNode)),
   /**
    * By shard. The number of shards never changes. Shard `s` of `n` holds the slots [s·16384/n,

@@ -22,6 +22,7 @@ function cluster() {
     shards: () => shards.length,
     groups: () => [...shards.keys()],
     metadata: () => metadata,
+    defaultLimit: () => undefined,
     place: (shard) => {
       built++;
       return shards[shard]!;

@@ -3,6 +3,7 @@
  * changes, and the node checks for its subscribers several times a second. So the check is cheap: it compares
  * leaders and members with those of the last answer, and builds a new topology only if one differs.
  */
+import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 import { levelOf } from "../../protocol/features.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../../protocol/messages.ts";
@@ -22,6 +23,7 @@ export interface TopologySources {
   shards(): number;
   /** From the metadata of the system group. */
   metadata(): Metadata;
+  defaultLimit(): SizeLimit | undefined;
   place(shard: ShardId): ShardPlace;
   /** The first shard of each group. */
   groups(): readonly number[];
@@ -54,6 +56,7 @@ export function topologyOf(
       const hasLevel = featureLevel.level >= levelOf("collections").level;
       return { version, clusterId, nodes: known, ...(hasLevel && { featureLevel: featureLevel.level }) };
     },
+    defaultLimit: () => membership.metadata.keyspaces.defaultLimit,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
     marksOf: (shard) => {
       const claim = leaders.claimOf(shard);
@@ -103,7 +106,15 @@ export class TopologySource {
   answer({ known }: Pick<TopologyRequest, "known">, timeMs?: number): ClientResponse {
     const topology = this.current();
     if (known === topology.view) return UNCHANGED;
-    return { kind: "topology", topology: timeMs === undefined ? topology : { ...topology, timeMs } };
+    const defaultLimit = this.#sources.defaultLimit();
+    return {
+      kind: "topology",
+      topology: {
+        ...topology,
+        ...(timeMs !== undefined && { timeMs }),
+        ...(defaultLimit && { defaultLimit }),
+      },
+    };
   }
 
   /** The current topology: the same object as long as nothing has changed. */

@@ -78,5 +78,16 @@ export function integerOf(bytes: Uint8Array, what: string): bigint {
   return BigInt(text);
 }
 
+/**
+ * A warning if the option's point may be meant to separate thousands, as in `1.000 MB`. `meaning`: how the
+ * command has read the option.
+ */
+export function doubtAboutPoint(option: Uint8Array | undefined, meaning: string): string | undefined {
+  const text = textOf(option)?.trim() ?? "";
+  return /^[1-9]\d{0,2}\.\d{3}(?!\d)/.test(text)
+    ? `${text} means ${meaning}, because the point is a decimal point`
+    : undefined;
+}
+
 const notWhole = (text: string, what: string): UsageError =>
   new UsageError(`${what} is "${text}", which is not a whole number.`);

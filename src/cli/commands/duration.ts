@@ -1,6 +1,7 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { durationMs, UNITS_MS } from "../../lib/duration.ts";
 import { UsageError } from "../command.ts";
+import { doubtAboutPoint } from "./arguments.ts";
 
 /**
  * The milliseconds of `500ms`, `10s`, `1.5h`, `2d`. Throws `UsageError`; `what`: what the message calls it.
@@ -10,6 +11,12 @@ export function parseDuration(bytes: Uint8Array, what: string): number {
   const ms = durationMs(text);
   if (ms !== undefined) return ms;
   throw new UsageError(`${what} is "${text}", which is not a time: write it as 500ms, 10s, 5m, 2h or 1d.`);
+}
+
+/** Warns if a time such as `3.600s` may be meant a thousand times as long as `ms`. */
+export function warnOfPoint(warn: (text: string) => void, typed: Uint8Array, ms: number): void {
+  const doubt = doubtAboutPoint(typed, showDuration(ms));
+  if (doubt !== undefined) warn(`warning: ${doubt}`);
 }
 
 /** The last moment that a `Date` can have. */

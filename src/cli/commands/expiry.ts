@@ -2,7 +2,7 @@
 import type { Command } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { KEY } from "./arguments.ts";
-import { parseDuration, showDuration } from "./duration.ts";
+import { parseDuration, showDuration, warnOfPoint } from "./duration.ts";
 
 export const EXPIRY_COMMANDS: readonly Command[] = [
   {
@@ -28,8 +28,9 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
     takesKeys: true,
     plan: ([key, time]) => {
       const ttlMs = parseDuration(time!, "the time");
-      return async ({ client }) => {
+      return async ({ client, warn }) => {
         const set = await client.expire(key!, ttlMs);
+        if (set) warnOfPoint(warn, time!, ttlMs);
         return textReply(set, set ? "OK" : "(no such key)", { set });
       };
     },

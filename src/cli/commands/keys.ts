@@ -19,7 +19,7 @@ import {
   writeOptionsOf,
 } from "./arguments.ts";
 import { DELETE_COMMAND } from "./delete.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration, warnOfPoint } from "./duration.ts";
 
 /** Entries that a scan shows without `--limit`. */
 const SCAN_LIMIT = 1000;
@@ -160,13 +160,14 @@ function planPut(args: readonly Uint8Array[], options: Options): Action {
   const ttl = bytesOf(options.ttl);
   const ttlMs = ttl === undefined ? undefined : parseDuration(ttl, "--ttl");
   const write = writeOptionsOf(options);
-  return async ({ client, readInput }) => {
+  return async ({ client, readInput, warn }) => {
     const isInput = readInput !== undefined && fromUtf8(value!) === "-";
     const written = await client.put(key!, isInput ? await readInput() : value!, {
       condition,
       ttlMs,
       ...write,
     });
+    if (written && ttlMs !== undefined) warnOfPoint(warn, ttl!, ttlMs);
     const refusal = condition === "ifAbsent" ? "(the key exists)" : "(no such key)";
     return textReply(written, written ? "OK" : refusal, { written });
   };

@@ -2,9 +2,11 @@
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
 import { NO_LEADERLESS_LIMIT } from "../../../protocol/client/keyspaces.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
+import { levelOf as featureLevelOf } from "../../../protocol/features.ts";
 import { DEFAULT_KEYSPACE, keyspaceId } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
-import { type Client, FlotillaError } from "../../client/client.ts";
+import { FlotillaError } from "../../client/client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import { bytes } from "../../health/figures.ts";
 import { limitText, marked } from "../../health/keyspace-sizes.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -13,8 +15,8 @@ import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
-import { DECLINED, isConfirmed } from "./consent.ts";
-import { type LimitChange, limitChangeOf, objectionTo, usageOrNone } from "./size-limits.ts";
+import { acceptsWarnings, DECLINED, isConfirmed } from "./consent.ts";
+import { doubtAboutSize, type LimitChange, limitChangeOf, objectionTo, usageOrNone } from "./size-limits.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const ACTIONS = ["create", "change", "list", "show", "drop"] as const;
@@ -52,7 +54,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       { flags: "--max-size <size>", summary: "raft: limit its keys and values (512mb, 2GiB, none)" },
       { flags: "--when-full <policy>", summary: "at the limit: refuse (default), evict or evict-expiring" },
       { flags: "--count", summary: "show: also count the keys, by reading all of them" },
-      { flags: "--yes", summary: "drop, change: do not ask for confirmation" },
+      { flags: "--yes", summary: "do not ask for confirmation" },
     ],
     summary: "create, change, list, show, drop keyspaces",
     details: [
@@ -60,6 +62,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       "On a terminal, drop asks for confirmation.",
       "The name of a Redis database is its number, 0 to 15.",
       "A limit that would evict keys at once needs a confirmation or --yes.",
+      "A size without a unit is in bytes. change keeps the options that you leave out.",
     ],
     examples: [
       "keyspace create orders",
@@ -100,8 +103,11 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (action === "change") return planChange(name!, options);
   return async ({ client, ask }) => {
     const question = `Drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys?`;
-    if (options.yes === undefined && ask !== undefined && !(await isConfirmed(ask, question)))
-      return DECLINED;
+    if (options.yes === undefined && ask !== undefined) {
+      // The drop of an unknown keyspace fails without a question.
+      const exists = (await client.listKeyspaces()).some((keyspace) => keyspace.name === name);
+      if (exists && !(await isConfirmed(ask, question))) return DECLINED;
+    }
     await client.dropKeyspace(name!);
     return textReply(true, `dropped ${name}; its space is freed in the background`, { dropped: name });
   };
@@ -131,7 +137,13 @@ function planCreate(name: string, options: Options): Action {
   if (change !== undefined && change.bytes === undefined)
     throw new UsageError("--when-full needs --max-size.");
   const limit = change?.bytes ? ({ whenFull: "refuse", ...change, bytes: change.bytes } as const) : undefined;
-  return async ({ client }) => {
+  return async (context) => {
+    const { client } = context;
+    if (
+      limit !== undefined &&
+      !(await acceptsWarnings(context, options, [doubtAboutSize(options, limit.bytes)]))
+    )
+      return DECLINED;
     const created = await client.createKeyspace(name, {
       mode,
       ...(read === undefined ? {} : { read }),
@@ -187,17 +199,45 @@ async function changeLimit(
   const { client } = context;
   const name = isDefaultKeyspace(given) ? DEFAULT_KEYSPACE : given;
   const before = await describeOne(client, name);
+  const isHidden =
+    name === DEFAULT_KEYSPACE && before?.usage === undefined && (await hidesDefaultLimit(client));
   const { bytes: size, whenFull = "refuse" } = { ...before?.limit, ...change };
-  if (size === undefined)
-    throw new UsageError(`--when-full needs --max-size, because ${given} has no limit yet.`);
+  if (size === undefined) {
+    const cause = isHidden
+      ? `the limit of ${given} cannot be read without the permission info`
+      : `${given} has no limit yet`;
+    throw new UsageError(`--when-full needs --max-size, because ${cause}.`);
+  }
   const limit = size === 0 ? undefined : { bytes: size, whenFull };
-  const objection =
-    limit && before?.mode === "raft" ? await objectionTo(context, options, name, limit) : undefined;
-  if (objection !== undefined) return objection;
+  // No warning precedes the error of a change that must fail.
+  await Client.runnerOf(client).expectFeature("sizeLimits", "a size limit");
+  if (limit !== undefined) {
+    const doubts = [doubtAboutSize(options, size)];
+    if (isHidden && change.whenFull === undefined)
+      doubts.push(
+        `the policy of ${given} cannot be read without the permission info, so it becomes refuse unless you add --when-full`,
+      );
+    if (before?.mode === "raft") {
+      const objection = await objectionTo(context, options, name, limit, doubts);
+      if (objection !== undefined) return objection;
+    } else if (
+      before === undefined &&
+      isDatabase(name) &&
+      !(await acceptsWarnings(context, options, doubts))
+    ) {
+      return DECLINED;
+    }
+  }
   await client.limitKeyspace(name, limit ?? null);
   const { limit: _, usage: __, ...keyspace } = before ?? (await describeOne(client, name))!;
   const changed = { ...keyspace, ...(limit && { limit }) };
   return textReply(true, `changed ${describe(changed)}`, changed);
+}
+
+/** Whether the cluster may have nodes that report the limit of the default keyspace only in their status. */
+async function hidesDefaultLimit(client: Client): Promise<boolean> {
+  const { featureLevel, defaultLimit } = await client.topology();
+  return defaultLimit === undefined && featureLevel === featureLevelOf("sizeLimits").level;
 }
 
 function isConflicts(text: string): text is QuorumSettings["conflicts"] {
@@ -217,7 +257,9 @@ function describe({ mode, name, quorum, colocated, limit }: Keyspace): string {
 async function describeAll(client: Client): Promise<readonly Described[]> {
   const [created, usages] = await Promise.all([client.listKeyspaces(), usageOrNone(client)]);
   const byName = new Map(usages.map(({ name, limit, ...usage }) => [name, { limit, usage }]));
-  const limit = byName.get(DEFAULT_KEYSPACE)?.limit;
+  // The usage has the newest limit that any node knows, but needs the permission info.
+  const ofDefault = byName.get(DEFAULT_KEYSPACE);
+  const limit = ofDefault === undefined ? (await client.topology()).defaultLimit : ofDefault.limit;
   const first = { id: keyspaceId(0), name: DEFAULT_KEYSPACE, mode: "raft", ...(limit && { limit }) } as const;
   return [first, ...created].map((keyspace) => {
     const usage = byName.get(keyspace.name)?.usage;

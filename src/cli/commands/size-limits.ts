@@ -1,4 +1,4 @@
-/** The options that set the size limit of a keyspace, and the warnings about evictions. */
+/** The options that set the size limit of a keyspace, and the warnings about them. */
 
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
 import { type SizeLimit, WHEN_FULL } from "../../../protocol/client/keyspaces.ts";
@@ -11,8 +11,8 @@ import { SIZE_UNITS } from "../../lib/size-units.ts";
 import { type CommandContext, type JobContext, type Options, UsageError } from "../command.ts";
 import { quoteIfNeeded } from "../quoting.ts";
 import type { Reply } from "../reply.ts";
-import { bytesOf, textOf } from "./arguments.ts";
-import { DECLINED, isConfirmed, refused } from "./consent.ts";
+import { bytesOf, doubtAboutPoint, textOf } from "./arguments.ts";
+import { acceptsWarnings, DECLINED, refused } from "./consent.ts";
 
 /** What the options change. `bytes` of 0 removes the limit. */
 export type LimitChange = Partial<SizeLimit>;
@@ -20,6 +20,8 @@ export type LimitChange = Partial<SizeLimit>;
 const UNITS = new Map(Object.entries({ ...SIZE_UNITS, t: 1000 ** 4, tb: 1024 ** 4 }));
 /** A smaller limit is more likely a missing unit. */
 const BYTES_MIN = 1024;
+/** A smaller number without a unit is probably meant in megabytes. */
+const UNITLESS_BYTES_MIN = 1_000_000;
 
 /** `undefined`: the options set no limit. */
 export function limitChangeOf(options: Options): LimitChange | undefined {
@@ -54,31 +56,49 @@ export async function usageOrNone(client: Client, needsEstimates = true): Promis
   }
 }
 
-/** Asks before a limit evicts keys that exist. Returns the reply if the limit must not be set. */
+/** A warning if `--max-size`, which was read as `size`, is probably meant to be much larger. */
+export function doubtAboutSize({ maxSize }: Options, size: number): string | undefined {
+  const typed = bytesOf(maxSize);
+  if (size < UNITLESS_BYTES_MIN && /^[\d.\s]+$/.test(textOf(typed) ?? ""))
+    return `--max-size ${textOf(typed)} has no unit, so it means ${bytes(size)}`;
+  return doubtAboutPoint(typed, bytes(size));
+}
+
+/**
+ * Warns of `doubts` and of what the limit does to existing keys. Returns the reply if the limit must not be
+ * set. Only an eviction makes a script need `--yes`.
+ */
 export async function objectionTo(
-  { client, warn, ask }: CommandContext,
-  { yes }: Options,
+  context: CommandContext,
+  options: Options,
   name: string,
   limit: SizeLimit,
+  doubts: readonly (string | undefined)[],
 ): Promise<Reply | undefined> {
+  const { client, ask, warn } = context;
   // DBSIZE starts exact counters. Without the permission for it, the estimate must do.
   await (await client.keyspace(name)).command(["DBSIZE"]).catch(() => undefined);
   const usage = (await usageOrNone(client)).find((usage) => usage.name === name);
-  const isExact = usage?.isEstimate === false;
-  const fits = usage === undefined || usage.peakBytes < limit.bytes;
-  if (limit.whenFull === "refuse") {
-    if (!fits)
-      warn(`warning: ${name} is above that limit${unevenNote(usage)}, so it will refuse writes at once`);
-    return undefined;
+  const effect = limit.whenFull === "refuse" ? refusalOf(usage, limit) : evictionOf(name, usage, limit);
+  if (effect !== undefined && limit.whenFull !== "refuse" && options.yes === undefined && ask === undefined) {
+    for (const doubt of doubts) if (doubt !== undefined) warn(`warning: ${doubt}`);
+    return refused(`${effect}; nothing was changed: that takes --yes`);
   }
-  if (fits && isExact) return undefined;
-  const loss = fits
-    ? `the size of ${name} is not known exactly${usage === undefined ? " without the permission info" : ""}, so keys may be evicted at once`
-    : lossOf(usage, limit);
-  if (yes === undefined && ask === undefined)
-    return refused(`${loss}; nothing was changed: that takes --yes`);
-  warn(`warning: ${loss}`);
-  return yes !== undefined || (await isConfirmed(ask!, "Continue?")) ? undefined : DECLINED;
+  return (await acceptsWarnings(context, options, [...doubts, effect])) ? undefined : DECLINED;
+}
+
+function refusalOf(usage: KeyspaceUsage | undefined, limit: SizeLimit): string | undefined {
+  if (usage === undefined || usage.peakBytes < limit.bytes) return undefined;
+  return `${usage.name} holds ${marked(usage, bytes(usage.bytes))} and is above the limit of ${bytes(limit.bytes)}${unevenNote(usage)}, so it will refuse writes at once`;
+}
+
+function evictionOf(name: string, usage: KeyspaceUsage | undefined, limit: SizeLimit): string | undefined {
+  if (usage === undefined)
+    return `cannot read the size of ${name}, which needs the permission info, so keys may be evicted at once`;
+  if (usage.peakBytes >= limit.bytes) return lossOf(usage, limit);
+  return usage.isEstimate
+    ? `the size of ${name} is not known exactly, so keys may be evicted at once`
+    : undefined;
 }
 
 function lossOf(usage: KeyspaceUsage, { bytes: limit, whenFull }: SizeLimit): string {
