@@ -22,6 +22,7 @@ import { adviceOn } from "../node/command-line/advice.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { parseNodeConfig } from "../node/command-line/node-arguments.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
+import { loopbackWarning } from "../node/loopback-warning.ts";
 import type { FlotillaNode } from "../node/node.ts";
 import { LostEntriesError } from "../raft/lost-entries.ts";
 import { addressOf, type NodeConfig } from "../settings/config.ts";
@@ -151,6 +152,8 @@ async function build(
     memoryUse: systemMemoryUse,
     usage: systemUsage,
   };
+  // A slow name server must not delay the start.
+  void loopbackWarning(config, env.transport.resolve).then((warning) => warning && log.warn(warning));
   const node = createNode(env, config, {
     ...sizes,
     onFatal: (error) => die(log, error, EXIT_CODES.disk),

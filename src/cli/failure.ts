@@ -10,6 +10,9 @@ import { JobError } from "../transfer/job.ts";
 const REDIS_ERROR = /^[A-Z]{3,} /;
 const CHECK_FIRST = "Check whether the change was applied before you repeat it.";
 const LOG_IN = "Give --user, and its password.";
+const BOOTSTRAPPING =
+  "A new cluster starts once all nodes of --peers reach each other; their logs name the missing ones. If all of them run, " +
+  "check the firewall, and whether /etc/hosts maps a server's own name to 127.0.1.1: such a node needs --host 0.0.0.0.";
 /** What to do about an error, where the user can do something. */
 const ADVICE: Partial<Record<ErrorName, string>> = {
   UNAVAILABLE: "Run status to see which nodes are up and which shards have a leader.",
@@ -54,6 +57,7 @@ function adviceOn(error: FlotillaError): string {
   if (error.message.includes("with TLS: ")) {
     return "Check that the node uses TLS, and that --tls-ca names the authority that signed its certificate.";
   }
+  if (error.message.includes("the cluster is bootstrapping")) return BOOTSTRAPPING;
   if (error.message.startsWith("cannot connect")) {
     const start = ownCommand("start", [], process.env);
     return `Is a node running there? ${start} runs a local cluster; --addr selects another one.`;

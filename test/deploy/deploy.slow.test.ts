@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { createUserCertificate } from "../../src/env/certificate-authority.ts";
 import type { CommandProcess } from "../support/command-process.ts";
 import { cronJob, timerJob } from "../support/deploy/backup-jobs.ts";
@@ -118,6 +118,51 @@ describe.skipIf(!canRunContainers())("deployments", () => {
       expect(await host.run("flotilla --raw get f")).toBe("6");
     },
   );
+
+  scenario("the checklist works where a server's own name is a loopback address", async (network) => {
+    const directory = dirname(await certificates(network, "certs node n$i"));
+    const ipOf = (number: number): string => `192.0.2.${99 + number}`;
+    const servers: Container[] = [];
+    for (const own of [1, 2, 3, 4]) {
+      // The first server knows its network address, so that both kinds of server are covered.
+      const lines = [1, 2, 3, 4].map((n) => `${n === own && n > 1 ? "127.0.1.1" : ipOf(n)} db${n}.example\n`);
+      const hosts = join(directory, `hosts${own}`);
+      writeFileSync(hosts, lines.join(""));
+      const variables = { ...FEW_SHARDS, FLOTILLA_TLS_CA: "certs/ca.crt" };
+      servers.push(await network.create({ hosts, variables, mounts: { "/var/lib/work": directory } }));
+      expect(servers.at(-1)!.ip).toBe(ipOf(own));
+    }
+    const start = (number: number, line: string) =>
+      servers[number - 1]!.start(["sh", "-ec", `cd /var/lib/work; exec ${line}`]);
+    const run = (number: number, script: string) => servers[number - 1]!.run(`cd /var/lib/work\n${script}`);
+    const initial = (number: number): string =>
+      documented("--id n1 --host").replaceAll(/(--id |certs\/)n1/g, `$1n${number}`);
+
+    const unreachable = start(2, initial(2).replace("--host 0.0.0.0", "--data unreachable"));
+    await unreachable.says(/db2.example resolves to the loopback address 127.0.1.1.*--host 0.0.0.0/);
+    await unreachable.says(/serves on/);
+    expect(await run(2, "flotilla --addr db2.example:7001 --timeout 1000 doctor 2>&1 || true")).toContain(
+      "/etc/hosts",
+    );
+    await unreachable.kill();
+
+    const nodes = [1, 2, 3].map((number) => start(number, initial(number)));
+    for (const node of nodes) await node.says(/^ready/m);
+    const [exports, createAdmin] = documented("export FLOTILLA_USER=admin").split("\n");
+    await run(1, `${exports}; echo secret | ${createAdmin}`);
+    const asAdmin = `${exports} FLOTILLA_USER=admin FLOTILLA_PASSWORD=secret\n`;
+    await succeeds(servers[0]!, `cd /var/lib/work; ${asAdmin}flotilla token create > token`);
+    await Bun.$`${join(programs, "flotilla")} certs node n4 --host db4.example`.cwd(directory).quiet();
+    const joined = start(4, documented("--replaces n3"));
+    await joined.says(/^ready/m);
+    await run(1, asAdmin + documented("replace n3 n4"));
+
+    await joined.kill();
+    rmSync(join(directory, "token"));
+    const restarted = start(4, documented("--replaces n3"));
+    await restarted.says(/^ready/m);
+    for (const node of [...nodes, joined, restarted]) expect(node.err).not.toContain("cannot reach");
+  });
 
   scenario("Kubernetes: bootstrap, rolling restart, a fourth pod and a lost volume", async (network) => {
     const tls = network.volume("tls");

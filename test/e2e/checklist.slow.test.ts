@@ -50,6 +50,8 @@ test.skipIf(usualPeer === undefined)(
       .map((line) =>
         line
           .replace("redis://redis.example:6379", source.url)
+          .replace("--host 0.0.0.0", "--host 127.0.0.1")
+          .replace("127.0.0.1:7001", "db1.example:7001")
           .replaceAll(/db(\d)\.example:7001/g, (_, node) => `127.0.0.1:${ports[node - 1]}`)
           .replaceAll(/db\S+\.example/g, "127.0.0.1")
           .replace(/do (.*); done/, "do ($1) || exit; done")

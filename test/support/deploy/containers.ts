@@ -15,6 +15,8 @@ export interface ContainerSpec {
   readonly variables?: Variables;
   /** The container resolves none of the network's names. */
   readonly isOutside?: boolean;
+  /** The container's own hosts file, in place of the network's. */
+  readonly hosts?: string;
 }
 
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
@@ -61,7 +63,12 @@ export class ContainerNetwork implements AsyncDisposable {
   }
 
   /** Creates a container with an address that was never used before. */
-  async create({ mounts = {}, variables = {}, isOutside = false }: ContainerSpec = {}): Promise<Container> {
+  async create({
+    mounts = {},
+    variables = {},
+    isOutside = false,
+    hosts = this.#hosts,
+  }: ContainerSpec = {}): Promise<Container> {
     const number = 100 + this.#created++;
     const ip = `192.0.2.${number}`;
     const { pid } = (await this.#bridge).process;
@@ -73,7 +80,7 @@ export class ContainerNetwork implements AsyncDisposable {
         `ip address add ${ip}/24 dev eth0; ip link set eth0 up; ip link set lo up`,
         "for path in /etc /run /var/lib; do mount -t tmpfs none $path; done",
         "echo 'hosts: files' > /etc/nsswitch.conf",
-        isOutside ? `echo '${LOCALHOST}' > /etc/hosts` : `ln -s ${Bun.$.escape(this.#hosts)} /etc/hosts`,
+        isOutside ? `echo '${LOCALHOST}' > /etc/hosts` : `ln -s ${Bun.$.escape(hosts)} /etc/hosts`,
         ...Object.entries(mounts).map(
           ([path, source]) => `mkdir -p ${path}; mount --bind ${Bun.$.escape(source)} ${path}`,
         ),
