@@ -14,20 +14,6 @@ export function withoutReplaced<Node extends { readonly id: string; readonly rep
   return nodes.filter(({ id }) => !replaced.has(id));
 }
 
-/**
- * Why `successor` must not take the place of `node`: it belongs to another replacement, or the two are
- * swapped. `replacedBy` returns the member that a node has joined to replace.
- */
-export function faultOfSuccessor(
-  node: string,
-  successor: string,
-  replacedBy: (node: string) => string | undefined,
-): string | undefined {
-  if (replacedBy(node) === successor) return howToEndReplacement(successor, node);
-  const old = replacedBy(successor);
-  return old === undefined || old === node ? undefined : howToEndReplacement(old, successor);
-}
-
 export function howToEndReplacement(old: string, next: string): string {
   return `${next} has joined to replace ${old}; complete that with "flotilla replace ${old} ${next}", or cancel it with "flotilla remove ${next}"`;
 }

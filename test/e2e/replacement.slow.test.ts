@@ -76,11 +76,7 @@ test("a replacement of a dead node at its address survives slips, and can be can
     await n4.start();
     const client = await connect({ addresses: [n1.address] });
     try {
-      for (const [node, successor] of [
-        ["n4", "n3"],
-        ["n1", "n4"],
-      ] as const)
-        await expect(client.replaceNode(node, successor)).rejects.toThrow("n4 has joined to replace n3");
+      await expect(client.replaceNode("n4", "n3")).rejects.toThrow("n4 has joined to replace n3");
       await eventually(
         "n4 votes in the system group",
         WAIT_MS,

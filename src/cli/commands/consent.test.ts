@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
-import type { ClusterStatus } from "../../../protocol/messages.ts";
+import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { FakeCluster } from "../../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../../test/support/client/fake-world.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { runOnce } from "../cli.ts";
 import { costOfLearners, costOfLeaving } from "./consent.ts";
+import { doubtAboutNode } from "./members.ts";
 
 type Node = ClusterStatus["nodes"][number];
 
@@ -193,18 +194,25 @@ test("a node that is already removed causes no warning", () => {
   expect(costOfLeaving(statusOf({ n1: "member", n2: "member", n3: "removed" }), "n3")).toBeUndefined();
 });
 
-test.each(["replace n4 n3", "replace n1 n4"])(
-  "%s is refused while n4 replaces n3, whatever version the nodes run",
-  async (line) => {
-    expect(await operatorOf(replacing).run([...line.split(" "), "--yes"])).toMatchObject({
-      code: 1,
-      changes: 0,
-      errors: expect.stringMatching(
-        /^error: n4 has joined to replace n3; complete that with "flotilla replace n3 n4"/,
-      ),
-    });
-  },
-);
+test("replace refuses a swapped pair, whatever version the nodes run", async () => {
+  expect(await operatorOf(replacing).run(["replace", "n4", "n3", "--yes"])).toMatchObject({
+    code: 1,
+    changes: 0,
+    errors: expect.stringMatching(
+      /^error: n4 has joined to replace n3; complete that with "flotilla replace n3 n4"/,
+    ),
+  });
+});
+
+test("replace warns if the successor has joined for another node, unless the named one is down", () => {
+  const running = {
+    ...replacing,
+    nodes: replacing.nodes.map((node) => ({ ...node, status: {} as NodeStatus })),
+  };
+  expect(doubtAboutNode(running, "n1", "n4")).toContain("although n4 has joined to replace n3");
+  expect(doubtAboutNode(running, "n3", "n4")).toBeUndefined();
+  expect(doubtAboutNode(replacing, "n1", "n4")).toBeUndefined();
+});
 
 test("remove lowers the number of replicas only if a person agrees", async () => {
   const { run, replicas } = operatorOf({

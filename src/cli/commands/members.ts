@@ -1,7 +1,7 @@
 /** The commands that take nodes out of use, and that move replicas and leaders. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
-import { faultOfSuccessor } from "../../health/replacements.ts";
+import { howToEndReplacement } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
@@ -93,7 +93,7 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         const next = await idOfNode(context.client, fromUtf8(successor!));
         const warningsOf = (status: ClusterStatus): Warnings =>
           mayReplace(status, name, next)
-            ? [doubtAboutOrder(status, name, next), ...warningsOnLeaving(status, node!, name)]
+            ? [doubtAboutNode(status, name, next), ...warningsOnLeaving(status, node!, name)]
             : [];
         if (!(await isAccepted(context, options, warningsOf))) return DECLINED;
         await context.client.replaceNode(name, next);
@@ -152,21 +152,31 @@ function warningsOnLeaving(status: ClusterStatus, typed: Uint8Array, node: strin
 
 /**
  * `false` if the cluster will refuse the replacement, so that a warning would only hide its error. Throws if
- * the replacement contradicts one that has begun, because nodes before 0.6.0 would carry it out.
+ * a node and its replacement are swapped, because nodes before 0.6.0 would remove the replacement.
  */
 function mayReplace({ nodes }: ClusterStatus, node: string, successor: string): boolean {
-  const find = (name: string) => nodes.find(({ id }) => id === name);
-  const old = find(node);
-  if (old === undefined || old.standing === "removed") return false;
-  if (node === successor || find(successor)?.standing !== "member") return false;
-  const fault = faultOfSuccessor(node, successor, (id) => find(id)?.replaces);
-  if (fault !== undefined) throw new FlotillaError("BAD_REQUEST", fault, "notDone");
+  const [old, next] = [node, successor].map((name) => nodes.find(({ id }) => id === name));
+  if (old?.replaces === successor)
+    throw new FlotillaError("BAD_REQUEST", howToEndReplacement(successor, node), "notDone");
+  if (old === undefined || old.standing === "removed" || old === next || next?.standing !== "member")
+    return false;
+  if (old.replaces !== undefined && next.replaces !== undefined) return false;
   return !nodes.some(({ id, replaces }) => replaces === node && id !== successor);
 }
 
-function doubtAboutOrder({ nodes }: ClusterStatus, node: string, successor: string): string | undefined {
-  const responds = (name: string): boolean => nodes.some(({ id, status }) => id === name && status !== null);
-  return responds(node) && !responds(successor)
-    ? `this removes ${node}, which is running, in favor of ${successor}, which does not respond. To remove ${successor}, run: flotilla replace ${successor} ${node}`
+/** A warning if the operator has probably named a running node by mistake. */
+export function doubtAboutNode(
+  { nodes }: ClusterStatus,
+  node: string,
+  successor: string,
+): string | undefined {
+  const old = nodes.find(({ id }) => id === node)!;
+  const next = nodes.find(({ id }) => id === successor)!;
+  if (old.status === null) return undefined;
+  const removes = `this removes ${node}, which is running`;
+  if (next.replaces !== undefined && next.replaces !== node)
+    return `${removes}, although ${successor} has joined to replace ${next.replaces}.`;
+  return next.status === null
+    ? `${removes}, in favor of ${successor}, which does not respond. To remove ${successor}, run: flotilla replace ${successor} ${node}`
     : undefined;
 }

@@ -11,7 +11,7 @@ import {
 import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
-import { faultOfSuccessor } from "../../health/replacements.ts";
+import { howToEndReplacement } from "../../health/replacements.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import {
@@ -682,12 +682,10 @@ export class Membership {
     const command: SystemCommand = { kind: "changeState", node, state: stateAfter(request), successor };
     if (request.action === "replace" && successor === "")
       return "replace needs the name of the node that takes over";
-    // `faultOf` also decides whether a log entry applies, so it must accept what earlier versions accept.
-    return (
-      faultOf(this.#metadata, command) ??
-      faultOfSuccessor(node, successor, (id) => replacedBy(this.#metadata.nodes, id)) ??
-      command
-    );
+    // Swapped arguments would remove the new node. `faultOf` must not refuse them, because it also decides
+    // whether a log entry applies, and earlier versions apply this one.
+    if (replacedBy(this.#metadata.nodes, node) === successor) return howToEndReplacement(successor, node);
+    return faultOf(this.#metadata, command) ?? command;
   }
 
   isDone(request: ChangeMember): boolean {

@@ -67,3 +67,7 @@ test.each([join("n4", "n3"), OFF])("an earlier version stops at the command $kin
   const old = { version: featureLevel(4).since, featureLevel: 4 };
   expect(() => decodeSystemCommand(encodeSystemCommand(command), old)).toThrow("needs feature level 5");
 });
+
+test("a log entry that swaps a node and its replacement still applies, as in earlier versions", () => {
+  expect(applied(pending, remove("n4", "n3")).nodes.n4?.state).toBe("removed");
+});
