@@ -76,11 +76,16 @@ export class ColdNode {
       void fetch(length, position);
       return false;
     };
+    const cached = {
+      read,
+      fetch,
+      start: (length: number, position: number): void => void fetch(length, position),
+    };
     const isSupported = (): boolean => this.isSupported;
     return {
       ...file,
       get cached() {
-        return isSupported() ? { read, fetch } : undefined;
+        return isSupported() ? cached : undefined;
       },
       read: (target, targetOffset, length, position) => {
         if (this.isFailing) throw new FileError("EIO", `cannot read ${file.path}`);
