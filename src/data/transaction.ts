@@ -80,8 +80,11 @@ export interface Transaction extends PageStore {
   /**
    * To be called before a command that could add data. Throws `TransactionAborted` (KEYSPACE_FULL) if the
    * keyspace is at its size limit.
+   *
+   * A MULTI block or script calls it after its last command instead, with `unlessShrunk`. The step is then
+   * accepted if its writes, taken together, have made the keyspace smaller.
    */
-  expectRoom(): void;
+  expectRoom(unlessShrunk?: boolean): void;
 
   /**
    * Returns the position that `flotilla import --follow` has stored in a shard. The result is borrowed until

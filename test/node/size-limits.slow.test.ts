@@ -136,7 +136,7 @@ test.each([1, 4])(
     const replies = await client.pipeline(sets(0, 3000));
     expect(replies.at(-1)).toStartWith(OOM);
     expect(await sizeOf(client)).toBeWithin(0.99 * LIMIT, 1.1 * LIMIT);
-    const script = "redis.call('lpop', KEYS[1]) return redis.pcall('set', KEYS[2], 'v')";
+    const script = "redis.call('lpop', KEYS[1]) return redis.pcall('set', KEYS[2], 'longer value')";
     for (const command of [
       ["INCR", "n"],
       ["MSET", "a", "1", "b", "2", "c", "3"],
@@ -145,7 +145,7 @@ test.each([1, 4])(
     ])
       expect(await client.call(...command)).toStartWith(OOM);
     expect(
-      (await client.pipeline([["MULTI"], ["LPOP", "list"], ["SET", "b", "v"], ["EXEC"]])).at(-1),
+      (await client.pipeline([["MULTI"], ["LPOP", "list"], ["SET", "b", VALUE], ["EXEC"]])).at(-1),
     ).toStartWith(OOM);
     expect(await codeOf(admin.put("a", "v"))).toBe("KEYSPACE_FULL notDone");
     expect(await codeOf(admin.command(["SET", "a", "v"]))).toBe("KEYSPACE_FULL notDone");

@@ -101,6 +101,8 @@ export class Execution implements Environment, ScriptCaller {
   readonly #permissions: Permissions | undefined;
   #savedMessages = 0;
   #messageBytes = 0;
+  /** Whether the current MULTI block or script has run a command that may add data. */
+  #mayHaveGrown = false;
   #pauseBytes: number | undefined;
   /** Set during a step of an import: the number of its commands so far, and the first error. */
   #import: { commands: number; failure?: string } | undefined;
@@ -122,7 +124,16 @@ export class Execution implements Environment, ScriptCaller {
     this.#transaction.savepoint();
     this.#savedMessages = this.messages.length;
     this.#messageBytes = 0;
+    this.#mayHaveGrown = false;
     this.isRead = true;
+  }
+
+  /**
+   * Throws `TransactionAborted` if the keyspace is full, and the step's MULTI block or script may have added
+   * data without making the keyspace smaller. Call it after the step's last command.
+   */
+  checkGrowth(): void {
+    if (this.#mayHaveGrown) this.#transaction.expectRoom(true);
   }
 
   rollBack(): void {
@@ -324,7 +335,10 @@ export class Execution implements Environment, ScriptCaller {
       this.#logDenial(missing, nesting);
       return permissionError(missing, this.user!);
     }
-    if (command.mayAddData && !allowsOom) this.#transaction.expectRoom();
+    if (command.mayAddData && !allowsOom) {
+      if (nesting === undefined) this.#transaction.expectRoom();
+      else this.#mayHaveGrown = true;
+    }
     // The client's connection counts top-level commands in the statistics. Only the commands within MULTI or
     // a script are counted here.
     if (nesting === undefined) return this.#invoke(command, args, reply, nesting);

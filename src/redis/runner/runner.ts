@@ -343,7 +343,7 @@ export class RedisRunner implements CommandRunner {
       if (scope.misses > 0) {
         const silent = new Execution(withoutReports(this.#node), this.#lua!, this.#writer, run);
         prefetchElements(step, silent, scope);
-      }
+      } else execution.checkGrowth();
     } finally {
       scope.allowMisses(false);
     }

@@ -33,6 +33,7 @@ import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
+import { shrinksKeyspace } from "./size-change.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
 /**
@@ -231,8 +232,9 @@ export class WriteTransaction implements Transaction {
     this.#data.touch?.(this.scope.shardOf(key), this.keyspace, key);
   }
 
-  expectRoom(): void {
+  expectRoom(unlessShrunk = false): void {
     if (this.onRefusal === undefined) return;
+    if (unlessShrunk && shrinksKeyspace(this.#overlay, this.#savepoint, this.#revision)) return;
     this.onRefusal();
     throw keyspaceFull();
   }

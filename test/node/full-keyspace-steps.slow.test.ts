@@ -1,0 +1,118 @@
+/** A full keyspace accepts a transaction or script exactly if it makes the keyspace smaller. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { connect } from "../../src/client/client.ts";
+import { eventually } from "../support/eventually.ts";
+import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const OOM = "-OOM ";
+const text = (bytes: number): string => "v".repeat(bytes);
+const FIELDS = Array.from({ length: 100 }, (_, i) => [`field${i}`, text(100)]).flat();
+
+/** The name of a case, its commands, and whether they run. `$` stands for a prefix of the case's own keys. */
+const CASES: readonly (readonly [string, string[][], boolean])[] = [
+  [
+    "deletes a hash, then adds an event",
+    [
+      ["DEL", "$hash"],
+      ["XADD", "$events", "1-1", "a", "b"],
+    ],
+    true,
+  ],
+  [
+    "adds an event, then deletes a string",
+    [
+      ["XADD", "$events", "1-1", "a", "b"],
+      ["DEL", "$string"],
+    ],
+    true,
+  ],
+  ["shortens a string", [["SET", "$string", text(999)]], true],
+  [
+    "trims a list and extends it",
+    [
+      ["LTRIM", "$list", "0", "9"],
+      ["RPUSH", "$list", text(100)],
+    ],
+    true,
+  ],
+  [
+    "adds more than it deletes",
+    [
+      ["DEL", "$string"],
+      ["SET", "$events", text(1001)],
+    ],
+    false,
+  ],
+  [
+    "deletes what it has added",
+    [
+      ["SET", "$events", text(5000)],
+      ["DEL", "$events"],
+      ["APPEND", "$string", "v"],
+    ],
+    false,
+  ],
+  [
+    "deletes a missing key",
+    [
+      ["DEL", "$events"],
+      ["HSET", "$hash", "new", text(5000)],
+    ],
+    false,
+  ],
+];
+const SCRIPT = "for _, args in ipairs(cjson.decode(ARGV[1])) do redis.pcall(unpack(args)) end return 1";
+const PATHS: Readonly<Record<string, (commands: string[][]) => string[][]>> = {
+  transaction: (commands) => [["MULTI"], ...commands, ["EXEC"]],
+  script: (commands) => [["EVAL", SCRIPT, "0", JSON.stringify(commands)]],
+};
+const RUNS = Object.keys(PATHS).flatMap((path) =>
+  CASES.map(([name, commands, isAccepted], i) => ({
+    path,
+    name,
+    commands,
+    isAccepted,
+    prefix: `${path}${i}`,
+  })),
+);
+
+describe.each([1, 4])("with %d groups", (groups) => {
+  let node: ColdNode;
+  let client: RespClient;
+
+  beforeAll(async () => {
+    [node] = (await startColdNodes(1, { shards: 4, groups })) as [ColdNode];
+    client = await RespClient.connect(node.memory.port);
+    const ballast = Array.from({ length: 40 }, (_, i) => ["SET", `ballast${i}`, text(1000)]);
+    await client.pipeline([
+      ...ballast,
+      ...RUNS.flatMap(({ prefix }) => [
+        ["SET", `${prefix}string`, text(1000)],
+        ["HSET", `${prefix}hash`, ...FIELDS],
+        ["RPUSH", `${prefix}list`, ...FIELDS],
+      ]),
+    ]);
+    const admin = await connect({ addresses: [`127.0.0.1:${node.memory.port}`] });
+    await admin.limitKeyspace("0", { bytes: 4096, whenFull: "refuse" });
+    admin.close();
+    await eventually("all groups are full", 30_000, async () =>
+      (await client.pipeline(ballast)).every((reply) => reply.startsWith(OOM)),
+    );
+    await node.chill();
+  });
+  afterAll(async () => {
+    client.raw.close();
+    await node.memory.node.stop();
+  });
+
+  test.each(RUNS)("a $path that $name", async ({ path, commands, isAccepted, prefix }) => {
+    const own = commands.map((args) => args.map((argument) => argument.replace("$", prefix)));
+    const dumps = (): Promise<string[]> => client.pipeline(own.map(([, key]) => ["DUMP", key!]));
+    const before = await dumps();
+    await node.chill();
+    const reply = (await client.pipeline(PATHS[path]!(own))).at(-1)!;
+    expect(reply).toMatch(isAccepted ? /^[*:]/ : new RegExp(`^${OOM}`));
+    expect((await dumps()).map((dump, i) => dump !== before[i])).toEqual(own.map(() => isAccepted));
+  });
+});
