@@ -93,6 +93,8 @@ export class WorkMeter implements Work {
    * commands without reading a clock.
    */
   measuredMs = 0;
+  /** The CPU time of all finished measurements that took at least a millisecond. */
+  measuredCpuMs = 0;
   readonly #clock: WorkClock;
   readonly #limits: WorkLimits;
   /** The measurement in progress. Outside of `measure` it is `undefined`, and no limit applies. */
@@ -133,6 +135,7 @@ export class WorkMeter implements Work {
     } finally {
       this.#current = outer;
       this.measuredMs += inner.elapsedMs;
+      if (inner.elapsedMs >= 1) this.measuredCpuMs += this.cpuMs() - inner.startCpuMs;
       if (outer !== undefined && inner.startMs !== undefined)
         outer.startCpuMs += this.cpuMs() - inner.startCpuMs;
     }

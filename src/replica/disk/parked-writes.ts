@@ -56,9 +56,9 @@ export class ParkedWrites<Queued extends Write> {
     return undefined;
   }
 
-  add(write: Queued, wait: Wait): void {
+  add(write: Queued, wait: Wait, cpuMs: number): void {
     const { request, arrival, bytes } = write;
-    this.#parked.add(write, wait);
+    this.#parked.add(write, wait, cpuMs);
     this.bytes += bytes;
     if (!write.isExempt) this.limitedCount++;
     for (const name of namesOf(request, ANY_KEY, ALL_KEYS))

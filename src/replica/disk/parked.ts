@@ -27,6 +27,13 @@ export const ON_DISK = errorResponse(
  * that it finishes, even if the caches keep dropping its data.
  */
 export const MISSED_RUNS_MAX = 16;
+/**
+ * Each run repeats all the work of the earlier ones, and blocks the node meanwhile. So a discarded run counts
+ * once more for every `RUN_CPU_MS` of its CPU time, and a long script reads synchronously in its second run.
+ * Each fetch that the run has started saves a blocking read, and so offsets `FETCH_MS`.
+ */
+const RUN_CPU_MS = 3;
+const FETCH_MS = 0.5;
 
 /**
  * Counts one more run that missed the cache. If the fetch has failed, returns the maximum instead, so that
@@ -68,7 +75,12 @@ export class Parked<Request extends ParkedRequest> {
     return this.#over.length > 0;
   }
 
-  add(request: Request, wait: Wait): void {
+  /** `cpuMs` is the CPU time of the run that was discarded. */
+  add(request: Request, wait: Wait, cpuMs = 0): void {
+    if (wait instanceof DiskWait) {
+      const savedMs = FETCH_MS * (wait.inFlight + wait.queued.length);
+      request.missedRuns += Math.floor(Math.max(0, cpuMs - savedMs) / RUN_CPU_MS);
+    }
     this.count++;
     if (this.#waiting.get(wait)?.push(request)) return;
     this.#waiting.set(wait, [request]);

@@ -101,6 +101,8 @@ export class ReadPath {
   readonly #parked: Parked<ParkedRead>;
   /** If the most recent read needed data from the disk, this tells when the data has arrived. */
   #lastWait: DiskWait | undefined;
+  /** The value of `WorkMeter.measuredCpuMs` before the most recent read. */
+  #startCpuMs = 0;
   #skippedAtOnce = 0;
   readonly #staleness = new Staleness();
   /** On a leader: the last time at which each member is known to have accepted this node as its leader. */
@@ -209,7 +211,8 @@ export class ReadPath {
     missedRuns = 0,
     deletedKeysMax?: number,
   ): ClientResponse | undefined {
-    const { disk, reader } = this.#deps;
+    const { disk, reader, budget } = this.#deps;
+    this.#startCpuMs = budget.work.measuredCpuMs;
     try {
       // A Redis command (a query) may need the current time. If no key can expire, `time` does not hold the
       // current time yet, so update it now.
@@ -388,7 +391,8 @@ export class ReadPath {
 
   #park(ready: PostponedRead): void {
     const { startedMs, missedRuns = 0 } = ready.read;
-    this.#parked.add({ ready, startedMs, missedRuns }, this.#lastWait!);
+    const cpuMs = this.#deps.budget.work.measuredCpuMs - this.#startCpuMs;
+    this.#parked.add({ ready, startedMs, missedRuns }, this.#lastWait!, cpuMs);
   }
 
   #refuseParked(startedBeforeMs: number, response: ClientResponse): void {

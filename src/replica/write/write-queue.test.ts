@@ -26,6 +26,7 @@ function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "t
       lackingRoomFor: () => undefined,
       execute,
     },
+    budget: { work: { measuredCpuMs: 0 } },
     stats: { errors: 0 },
     disk,
   };

@@ -475,6 +475,8 @@ export class WriteQueue {
   /** `next` is the index of the write that follows `write` in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
+    const { work } = this.#deps.budget;
+    const startCpuMs = work.measuredCpuMs;
     let wait = this.#parked.waitBefore(write) ?? this.#deps.executor!.lackingRoomFor(request)?.waitForRoom();
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
     else if (wait !== undefined) write.response = ON_DISK;
@@ -485,7 +487,8 @@ export class WriteQueue {
       write.response = executor.execute(home, request, stamp, this.#encoder, mayMiss);
       wait = disk?.takeWait();
     }
-    if (write.response === ON_DISK) this.#parked.add({ ...write, response: undefined }, wait!);
+    if (write.response === ON_DISK)
+      this.#parked.add({ ...write, response: undefined }, wait!, work.measuredCpuMs - startCpuMs);
     else if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
       // Store a copy with no response, so that the write can run again later. The original must keep its

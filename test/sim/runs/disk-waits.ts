@@ -16,9 +16,9 @@ export class DiskWaits implements Disposable {
   constructor() {
     const { counts } = this;
     const [add, isReady] = [this.#add, this.#isReady];
-    Parked.prototype.add = function (request, wait): void {
+    Parked.prototype.add = function (request, ...rest): void {
       counts["arrival" in request ? "parkedWrites" : "parkedReads"]++;
-      add.call(this, request, wait);
+      add.call(this, request, ...rest);
     };
     ApplyLookAhead.prototype.isReady = function (entries, at, proposed): boolean {
       const result = isReady.call(this, entries, at, proposed);
