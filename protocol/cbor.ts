@@ -343,6 +343,10 @@ export class CborReader {
     return this.#slice(BYTES, "a byte string");
   }
 
+  isUint(): boolean {
+    return this.#at < this.#end && (this.#buffer[this.#at]! & 0xe0) === UINT;
+  }
+
   isBytes(): boolean {
     return this.#at < this.#end && (this.#buffer[this.#at]! & 0xe0) === BYTES;
   }

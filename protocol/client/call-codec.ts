@@ -36,7 +36,15 @@ export interface Pipeline {
    * Needs feature level 5.
    */
   readonly isRepeat?: boolean | undefined;
+  /**
+   * The step at index `i` derives its random choices from `seed + i`. A step that is sent again keeps that
+   * number, and so repeats its choices. Needs feature level 6.
+   */
+  readonly seed?: number | undefined;
 }
+
+/** A sender draws `Pipeline.seed` below this bound. */
+export const SEEDS = 2 ** 32;
 
 /** Identifies a client that may block, so that the leader can wake it. */
 export interface Ticket {
@@ -150,7 +158,7 @@ function headerBytes(length: number): number {
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat }: Pipeline,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
@@ -163,6 +171,7 @@ export function encodePipeline(
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
   if (isRepeat) scratch.nil();
+  if (seed !== undefined) scratch.uint(seed);
   scratch.bool(wantsScriptKeys);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
@@ -191,6 +200,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const ticket = reader.takeNil() ? undefined : readTicket(reader);
   const cursor = reader.takeNil() ? undefined : reader.uint();
   const isRepeat = reader.takeNil() || undefined;
+  const seed = reader.isUint() ? reader.uint() : undefined;
   const wantsScriptKeys = reader.bool() || undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
@@ -198,7 +208,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed };
 }
 
 export function encodeResult(

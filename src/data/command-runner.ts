@@ -20,6 +20,8 @@ export interface CommandRunner {
     work: WorkMeter,
     trial?: Trial,
   ): Uint8Array | ErrorResponse;
+  /** Frees what the runner holds for the last result of `run`, which the caller will not deliver. */
+  discardResult?(): void;
   /** The keys that the commands name, and the watched keys with their tokens. */
   declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[];
   /**
@@ -36,6 +38,8 @@ export interface DeclaredKey {
   readonly token?: string;
   /** The request probably does not read the value of the key. */
   readonly isBlind?: boolean;
+  /** The request replaces the key, and does not even ask whether it exists. */
+  readonly isOverwritten?: boolean;
 }
 
 /**

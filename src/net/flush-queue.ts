@@ -21,6 +21,8 @@ export class FlushQueue {
   readonly largeInputs: LargeInputs;
   readonly readAhead = new ReadAhead();
   readonly writes: WriteGate;
+  /** The number of keys that the reads in flight of all Redis connections name. */
+  readonly reads = { keys: 0 };
   readonly #clock: Clock;
   #queued: Flushable[] = [];
   /** A spare, empty array. Each flush swaps it with `#queued`, so that no array is allocated. */

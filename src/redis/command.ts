@@ -88,6 +88,11 @@ export interface CommandRow {
    * `HSET key f v f v` returns `[2, 2]`: the first element is at index 2, and each has 2 arguments.
    */
   readonly elements?: (args: Arguments) => readonly [first: number, width: number];
+  /**
+   * Returns whether the command replaces its keys without looking them up, as a plain SET does. The keys are
+   * then not fetched from the disk in advance.
+   */
+  readonly overwrites?: (args: Arguments) => boolean;
   /** The command counts as a use of its keys for eviction, although it reads no value. */
   readonly touchesKeys?: true;
   /** The command may be split into one command per shard, as MGET may. `translate` implies this. */

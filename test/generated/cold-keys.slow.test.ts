@@ -2,17 +2,31 @@
  * Every Redis command on keys that are only on the disk has the outcome that it has in memory, and blocks no
  * node.
  */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { Dispatcher } from "../../src/server/redis/connection/dispatcher.ts";
+import { testSeed } from "../support/seed.ts";
 import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
-import { RespClient } from "../support/server/resp-client.ts";
-import { type CommandCase, contentsAndExpiry, execute, prepareKeys } from "./command-outcomes.ts";
-import { COMMAND_SAMPLES, LOAD_SAMPLE_CODE } from "./command-samples.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import {
+  type CommandCase,
+  comparable,
+  contentsAndExpiry,
+  execute,
+  prepareKeys,
+  usedKeys,
+} from "./command-outcomes.ts";
+import { commandPaths } from "./command-paths.ts";
+import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
+import type { KeyType } from "./key-types.ts";
 
 /** MOVE and COPY to another database are no single step. */
 const SAMPLES = COMMAND_SAMPLES.filter(
   ({ keyUses, text }) => keyUses.length > 0 && !/^move | DB /.test(text),
 );
+
+/** Scripts cannot block, and `comparable` does not hide a time to live within the reply of EXEC. */
+const EXCLUDED = { alone: /^$/, script: / BLOCK /, multi: /^p?ttl / };
 
 let warm: MemoryNode;
 let cold: ColdNode[];
@@ -37,9 +51,7 @@ test.each([
 ] as const)(
   "%s, %s",
   async (path, place) => {
-    // Scripts cannot block, and `execute` does not hide a time to live within the reply of EXEC.
-    const excluded = { alone: /^$/, script: / BLOCK /, multi: /^p?ttl / }[path];
-    const cases = SAMPLES.filter(({ text }) => !excluded.test(text))
+    const cases = SAMPLES.filter(({ text }) => !EXCLUDED[path].test(text))
       .filter(({ keyUses }) => place === "in one group" || keyUses.length > 1)
       .map((sample, index): CommandCase => {
         const tag = place === "in one group" ? `{${path} ${index}}` : `${index}`;
@@ -71,4 +83,116 @@ test.each([
     expect(cold.reduce((sum, node) => sum + node.fetches, 0) - fetches).toBeGreaterThan(cases.length);
   },
   120_000,
+);
+
+type Commands = (readonly Word[])[];
+/** All keys of the following cases belong to one group. These two stay in memory. */
+const [WARM, LONG] = ["{all}warm", "{all}long"];
+/** More cold keys than a transaction may miss in one run. */
+const CROWD = Array.from({ length: 130 }, (_, i) => `{all}crowd${i}`);
+/** It is one command, because a node sends a waiting write by itself while it queues a long transaction. */
+const MISSES = [
+  "EVAL_RO",
+  "for _, key in ipairs(KEYS) do redis.pcall('strlen', key) end",
+  `${CROWD.length}`,
+  ...CROWD,
+];
+const CROWDED_SCRIPT = `local function miss(first, last) for i = first, last do redis.pcall('strlen', '{all}crowd' .. i) end end
+  miss(0, 64) local reply = redis.pcall(unpack(ARGV)) miss(65, 129) return reply`;
+const PATHS = commandPaths(WARM);
+
+/** Enough elements for a dozen pages, and for a reply that is too long for the log. */
+const ELEMENTS = Array.from({ length: 90 }, (_, i) => `${i}`.padStart(200, "0"));
+const ENLARGE: Readonly<Record<KeyType, (key: string) => Commands>> = {
+  string: (key) => [["APPEND", key, ELEMENTS.join()]],
+  hash: (key) => [["HSET", key, ...ELEMENTS.flatMap((element) => [element, "7"])]],
+  list: (key) => [["RPUSH", key, ...ELEMENTS]],
+  set: (key) => [["SADD", key, ...ELEMENTS]],
+  zset: (key) => [["ZADD", key, ...ELEMENTS.flatMap((element, i) => [`${i}`, element])]],
+  stream: (key) => ELEMENTS.map((element, i) => ["XADD", key, `8-${i + 1}`, "7", element]),
+  hyperloglog: (key) => [["PFADD", key, ...ELEMENTS]],
+};
+
+/** Repeats the last element of a command such as HDEL, so that its elements are prefetched. */
+function withTwoElements({ command }: CommandSample, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  const [, width] = command.row.elements?.(args) ?? [0, 0];
+  return [...args, ...args.slice(args.length - width)];
+}
+
+const SURROUNDINGS: readonly (readonly [
+  name: string,
+  size: "small" | "large",
+  path: keyof typeof PATHS,
+  surround: (command: readonly Word[]) => Commands,
+])[] = [
+  ["alone", "large", "alone", PATHS.alone],
+  ["in a transaction", "large", "multi", PATHS.multi],
+  ["in a script", "large", "script", PATHS.script],
+  ["before many misses", "small", "multi", (command) => [["MULTI"], command, MISSES, ["EXEC"]]],
+  [
+    "after a long reply and many misses",
+    "small",
+    "multi",
+    (command) => [["MULTI"], ["GET", LONG], MISSES, command, ["EXEC"]],
+  ],
+  [
+    "between the misses of a script",
+    "small",
+    "script",
+    (command) => [["EVAL", CROWDED_SCRIPT, "1", WARM, ...command]],
+  ],
+];
+
+test.each(SURROUNDINGS)(
+  "behind a write, %s, on %s keys",
+  async (_name, size, path, surround) => {
+    // Both clusters get the same seeds, so they must also make the same random choices.
+    const seed = testSeed("random choices");
+    const { start } = Dispatcher.prototype;
+    using _seeded = spyOn(Dispatcher.prototype, "start").mockImplementation(function (
+      this: Dispatcher,
+      pending,
+      route,
+    ) {
+      pending.seed = seed;
+      start.call(this, pending, route);
+    });
+    const cases = SAMPLES.filter(({ text }) => !EXCLUDED[path].test(text)).map(
+      (sample, index): CommandCase => ({
+        sample,
+        kind: "default",
+        keys: [`{all}${index}a`, `{all}${index}b`],
+        type: sample.type,
+        state: "expiring",
+        path,
+      }),
+    );
+    for (const client of clients) {
+      await client.pipeline([["FLUSHDB"], ...CROWD.map((key) => ["SET", key, "7"])]);
+      for (const each of cases) await prepareKeys(client, each);
+      if (size === "large")
+        await client.pipeline(cases.flatMap((each) => usedKeys(each).flatMap(ENLARGE[each.type])));
+    }
+    await Promise.all(cold.map((node) => node.chill()));
+    for (const client of clients) await client.call("MSET", WARM, "7", LONG, ELEMENTS.join());
+    for (const { sample, keys } of cases) {
+      const command = withTwoElements(sample, sample.args({ keys, prefix: "", channel: "" }));
+      // A single read joins the pipeline of a write only if they share a key.
+      const write = path === "alone" && sample.command.isRead ? ["PERSIST", keys[0]] : ["SET", WARM, "7"];
+      for (const node of cold) node.dropPageCache();
+      const fetches = cold.reduce((sum, node) => sum + node.fetches, 0);
+      const [inMemory, onDisk] = await Promise.all(
+        clients.map(async (client) => [
+          comparable(sample, (await client.pipeline([write, ...surround(command)])).at(-1)!),
+          ...(await contentsAndExpiry(client, keys)),
+        ]),
+      );
+      expect(onDisk, sample.text).toEqual(inMemory);
+      expect(
+        cold.reduce((sum, node) => sum + node.fetches, 0),
+        sample.text,
+      ).toBeGreaterThan(fetches);
+    }
+  },
+  240_000,
 );

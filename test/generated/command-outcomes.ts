@@ -94,7 +94,11 @@ export async function execute(
 ): Promise<string> {
   const [name, ...args] = sample.args({ keys, prefix: "", channel: "" });
   const commands = commandPaths(keys[0])[path]([...(renamed ?? [name!]), ...args]);
-  const reply = (await connection.pipeline(commands)).at(-1)!;
+  return comparable(sample, (await connection.pipeline(commands)).at(-1)!);
+}
+
+/** The part of a sample's reply that is the same on every server. */
+export function comparable(sample: CommandSample, reply: string): string {
   if (/^-ERR(?!.*unexpected)/.test(reply) && (REFUSAL.test(reply) || sample.error?.test(reply)))
     return "refused";
   if (INEXACT.test(sample.text)) return reply.replace(/^([:$])\d.*/s, "$1");

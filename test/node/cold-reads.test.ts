@@ -71,6 +71,10 @@ test.each([
 
 test.each([
   ["an MGET", [["MGET", ...KEYS]]],
+  ...["EXISTS", "DEL", "UNLINK", "TOUCH"].map((name): [string, string[][]] => [name, [[name, ...KEYS]]]),
+  ["an MSETNX", [["MSETNX", ...KEYS.flatMap((key) => [key, "y"])]]],
+  ["a pipeline of conditional writes", KEYS.map((key) => ["SET", key, "y", "NX"])],
+  ["a pipeline of EXPIREs", KEYS.map((key) => ["EXPIRE", key, "1000"])],
   ["a pipeline of reads", KEYS.map((key) => ["GET", key])],
   ["a pipeline of writes", KEYS.map((key) => ["APPEND", key, "y"])],
   ["a transaction", [["MULTI"], ...KEYS.map((key) => ["APPEND", key, "y"]), ["EXEC"]]],
@@ -86,7 +90,7 @@ test.each([
   const replies = client.pipeline(commands);
   await fetching(node, 50);
   node.resume();
-  expect((await replies).join()).not.toContain("-");
+  expect((await replies).join("\n")).not.toMatch(/^-/m);
   expect(node.blockingLookups).toBe(0);
 });
 

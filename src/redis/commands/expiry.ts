@@ -71,6 +71,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key that expires after a number of seconds.",
     syntax: "key seconds:integer value",
+    overwrites: () => true,
     translate: (args, scope) => setWithExpiry(args, scope, "setex", "EX"),
   },
   {
@@ -82,6 +83,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key that expires after a number of milliseconds.",
     syntax: "key milliseconds:integer value",
+    overwrites: () => true,
     translate: (args, scope) => setWithExpiry(args, scope, "psetex", "PX"),
   },
   {

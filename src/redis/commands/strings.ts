@@ -14,7 +14,7 @@ import { SHAPE, type Shape, writeResponse } from "../reply-shapes.ts";
 import type { Scope, Translation } from "../translation.ts";
 import { fanOut, writeOk } from "../translation.ts";
 import { integerFrom } from "./collection-parts.ts";
-import { UNITS_SYNTAX } from "./expiry-options.ts";
+import { isUnit, UNITS_SYNTAX } from "./expiry-options.ts";
 import { parseSetOptions, type SetOptions } from "./set-options.ts";
 import { getString } from "./string-value.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
@@ -44,6 +44,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "RW", "access", "update", "variable_flags")],
     keyUse: useBySet,
+    overwrites: isPlainSet,
     summary:
       "Sets the value of a key: with NX only if it does not exist, with XX only if it does, with IFEQ only if it has that value; with EX, PX, EXAT or PXAT until a time.",
     syntax: SET_SYNTAX,
@@ -57,6 +58,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "RW", "access", "update", "variable_flags")],
     keyUse: useBySet,
+    overwrites: isPlainSet,
     group: "flotilla",
     summary: "The same as SET.",
     syntax: SET_SYNTAX,
@@ -97,6 +99,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom"],
     keys: [keysFrom(1, 2, "OW", "update")],
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
+    overwrites: () => true,
     summary: "Sets the values of keys.",
     syntax: "(key value) ...",
     translate: setMany,
@@ -196,6 +199,11 @@ function useBySet(args: Arguments): KeyUse {
   return hasValueCondition(args) || args.some((arg, i) => i > 2 && optionName(arg) === "GET")
     ? "both"
     : "write";
+}
+
+/** Whether SET has no option but an expiry time. */
+function isPlainSet(args: Arguments): boolean {
+  return args.length === 3 || (args.length === 5 && isUnit(optionName(args[3]!)));
 }
 
 function hasValueCondition(args: Arguments): boolean {

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../lib/prng.ts";
 import { withDeferredReports } from "./deferred-reports.ts";
 
 test.each([true, false])(
@@ -9,7 +8,7 @@ test.each([true, false])(
     const monitor = (_: unknown, args: Uint8Array[]) => shown.push(args.at(-1)!.length);
     const node = { access: {}, keyEvents: {}, isMonitored: () => true, monitor };
     const reports: (() => void)[] = [];
-    const deferring = withDeferredReports(node as never, reports, seededRandom(1), () => isFinal);
+    const deferring = withDeferredReports(node as never, reports, () => isFinal);
     const args = [new Uint8Array(3), new Uint8Array(1024 * 1024)];
     for (let i = 0; i < 100; i++) {
       deferring.monitor({} as never, args, "0");

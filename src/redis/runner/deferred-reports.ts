@@ -1,5 +1,4 @@
 import { sizeOfStep } from "../../../protocol/client/call-codec.ts";
-import type { Random } from "../../lib/prng.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 
 /** A report may hold the arguments of a command, and a script may call millions of commands. */
@@ -16,7 +15,6 @@ const SHORTENED_BYTES = 128;
 export function withDeferredReports(
   node: RunnerDependencies,
   reports: (() => void)[],
-  random: Random,
   makeFinal?: () => boolean,
 ): RunnerDependencies {
   const { access, statistics, keyEvents } = node;
@@ -42,7 +40,6 @@ export function withDeferredReports(
   };
   return {
     ...node,
-    random,
     access: {
       isOpen: access.isOpen,
       permissionsOf: (user) => access.permissionsOf(user),

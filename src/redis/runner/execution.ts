@@ -136,16 +136,13 @@ export class Execution implements Environment, ScriptCaller {
     if (this.#mayHaveGrown) this.#transaction.expectRoom(true);
   }
 
+  /** Undoes all that the current step has done, however it has ended. */
   rollBack(): void {
+    this.endStep();
     this.#transaction.rollBack();
     this.messages.length = this.#savedMessages;
-  }
-
-  /** Undoes a step that has thrown an exception. */
-  abortStep(): void {
     this.paused = undefined;
-    this.endStep();
-    this.rollBack();
+    this.wait = undefined;
     this.scriptKeys &&= new ScriptKeyLog();
   }
 

@@ -16,8 +16,8 @@ const READS_MAX = 4096;
 /** A read that is not continued within this time releases its snapshot. */
 const IDLE_MS_MAX = 30_000;
 /**
- * The same at `READS_MAX`. A node abandons a read whenever it drops the first part, as it does to keep a
- * pipeline in order.
+ * The same at `READS_MAX`. Before version 0.6.0, a node did not release a read whose first part it dropped to
+ * keep a pipeline in order.
  */
 const CROWDED_IDLE_MS_MAX = 5_000;
 
@@ -82,6 +82,15 @@ export class PausedReads {
     return read;
   }
 
+  /** Ends a read that will not be continued. Ignores an unknown cursor. */
+  release(cursor: number): void {
+    const read = this.#reads.get(cursor);
+    if (read === undefined) return;
+    read.snapshot.release();
+    this.#heldBytes -= read.heldBytes;
+    this.#reads.delete(cursor);
+  }
+
   #scheduleSweep(): void {
     if (this.#isSweepScheduled || this.#reads.size === 0) return;
     this.#isSweepScheduled = true;
@@ -93,11 +102,9 @@ export class PausedReads {
   }
 
   #releaseIdle(idleMsMax: number): void {
-    for (const [cursor, { pausedMs, snapshot, heldBytes }] of this.#reads) {
+    for (const [cursor, { pausedMs }] of this.#reads) {
       if (pausedMs + idleMsMax > this.#clock.nowMs()) break;
-      snapshot.release();
-      this.#heldBytes -= heldBytes;
-      this.#reads.delete(cursor);
+      this.release(cursor);
     }
   }
 }

@@ -1,6 +1,12 @@
 import { isMultiBlock, type Step } from "../../../protocol/client/call-codec.ts";
-import type { ShardScope } from "../../data/transaction.ts";
-import type { Execution } from "./execution.ts";
+import { DataError } from "../../data/errors.ts";
+import { openHash } from "../../data/hash.ts";
+import { openSet } from "../../data/set.ts";
+import { openSortedSet } from "../../data/sorted-set.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { type Arguments, parseDouble } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import { type CommandFinder, commandOf } from "./dependencies.ts";
 
 /**
  * The maximum number of misses while prefetching. It is below the number after which a step waits for the
@@ -8,21 +14,55 @@ import type { Execution } from "./execution.ts";
  */
 const MISSES_MAX = 1000;
 
+/** Reads the pages of one element, which is given by its arguments, such as a field and its value. */
+type LookUp = (element: Arguments) => void;
+
 /**
  * Starts the fetches for all elements of a step that has missed a page, such as an HMGET of many fields. A
- * command ends at its first miss, and would need a run for each page. So this function executes the command
- * once for each element. The caller discards the writes and the replies, and `execution` must report nothing.
+ * command ends at its first miss, and would need a run for each page. So this function looks each element up.
+ * It executes no command, and so cannot write.
  */
-export function prefetchElements(step: Step, execution: Execution, scope: ShardScope): void {
+export function prefetchElements(step: Step, commands: CommandFinder, transaction: Transaction): void {
+  const { scope } = transaction;
   for (const args of isMultiBlock(step) ? step.commands : [step]) {
-    const [first, width] = execution.find(args)?.row.elements?.(args) ?? [args.length, 1];
-    if (first + width >= args.length) continue;
-    const head = args.slice(0, first);
-    for (let at = first; at + width <= args.length && scope.misses < MISSES_MAX; at += width) {
-      const start = execution.output.length;
-      const single = [...head, ...args.slice(at, at + width)];
-      execution.run(execution.find(single), single, undefined);
-      execution.output.truncate(start);
-    }
+    const command = commandOf(commands, args);
+    const [first, width] = command?.row.elements?.(args) ?? [args.length, 1];
+    if (first + width >= args.length || scope.misses >= MISSES_MAX) continue;
+    const lookUp = attempt(() => open(transaction, command!, args[1]!));
+    if (lookUp === undefined) continue;
+    for (let at = first; at + width <= args.length && scope.misses < MISSES_MAX; at += width)
+      attempt(() => lookUp(args.slice(at, at + width)));
+  }
+}
+
+/** Returns `undefined` if the key is missing. */
+function open(transaction: Transaction, { row, isWrite }: Command, key: Uint8Array): LookUp | undefined {
+  if (row.group === "hash") {
+    const hash = openHash(transaction, key);
+    return hash && (([field]) => hash.get(field!));
+  }
+  if (row.group === "set") {
+    const set = openSet(transaction, key);
+    return set && (([member]) => set.has(member!));
+  }
+  const set = openSortedSet(transaction, key);
+  if (set === undefined) return undefined;
+  return (element) => {
+    const member = element.at(-1)!;
+    // A write also changes the order by score, at the member's new score and at its old one.
+    const added = element.length > 1 ? parseDouble(element[0]!) : undefined;
+    if (added !== undefined) attempt(() => set.rankOf(member, added));
+    const score = set.scoreOf(member);
+    if (isWrite && score !== undefined) set.rankOf(member, score);
+  };
+}
+
+/** Ignores a miss, and the errors that the command itself will report, such as a key of another type. */
+function attempt<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DataError) return undefined;
+    throw error;
   }
 }

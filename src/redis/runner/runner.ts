@@ -28,6 +28,7 @@ import {
   type Part,
   type Pipeline,
   type ScriptKeys,
+  SEEDS,
   type Step,
   type Ticket,
 } from "../../../protocol/client/call-codec.ts";
@@ -49,12 +50,13 @@ import { LuaHost } from "../lua/lua-host.ts";
 import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
 import { withDeferredReports, withoutReports } from "./deferred-reports.ts";
-import { commandOf, type RunnerDependencies } from "./dependencies.ts";
+import { type CommandFinder, commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution, type ExecutionInput } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { prefetchElements } from "./prefetch-elements.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
 import { type Outcome, runSingleStep } from "./single-step.ts";
+import { StepRandom } from "./step-random.ts";
 import { enterStep, keysOfStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -85,6 +87,8 @@ const SEND_AGAIN = errorResponse(
 /** The state of one request while its steps run. */
 interface PipelineRun extends ExecutionInput {
   readonly trial: Trial | undefined;
+  /** See `Pipeline.seed`. */
+  readonly seed: number;
   /** The command of each step. It is `undefined` for a MULTI block and for an unknown command. */
   readonly commands: readonly (Command | undefined)[];
   /** One reply for each finished step, so the length is the index of the current step. */
@@ -98,22 +102,25 @@ interface PipelineRun extends ExecutionInput {
   heldBytes: number;
   /** The reason why the last aborted step was rolled back. */
   abort: ErrorResponse | undefined;
+  /** Whether the last step has needed data from the disk. */
+  needsDisk: boolean;
 }
 
 export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
+  readonly #seeds: Random;
   /**
    * The current step's pending calls to statistics, MONITOR and the like. They are delayed until the step has
    * finished, so that a step that is rolled back and runs again is counted only once.
    */
   readonly #reports: (() => void)[] = [];
-  /**
-   * The random numbers of the current request. The coordinator supplies its own generator, so that a repeated
-   * trial run gets the same numbers.
-   */
-  #random: Random;
+  readonly #random = new StepRandom();
+  /** For a parked request whose sender has given no seed: the seed of its first run. */
+  readonly #parkedSeeds = new WeakMap<Call | Query, number>();
+  /** The cursor of the read that the last request has paused, or 0. */
+  #lastCursor = 0;
   #lua: LuaHost | undefined;
   /**
    * The scripts that clients' nodes have validated and sent to this leader. SCRIPT FLUSH need not clear this
@@ -125,8 +132,8 @@ export class RedisRunner implements CommandRunner {
   readonly #result = new ByteWriter();
 
   constructor(node: RunnerDependencies) {
-    this.#node = node;
-    this.#random = node.random;
+    this.#node = { ...node, random: this.#random };
+    this.#seeds = node.random;
     this.waiters = new Waiters(node);
     this.#paused = new PausedReads(node.clock, node.random, node.pausedBytesMax);
   }
@@ -139,6 +146,7 @@ export class RedisRunner implements CommandRunner {
   ): Uint8Array | ErrorResponse {
     const result = this.#result;
     result.reset();
+    this.#lastCursor = 0;
     let error: ErrorResponse | undefined;
     if (request.isPipeline) {
       const outcome = this.#execute(request, pipelineOf(request), transaction, work, trial);
@@ -159,6 +167,10 @@ export class RedisRunner implements CommandRunner {
     return error ?? result.view();
   }
 
+  discardResult(): void {
+    this.#paused.release(this.#lastCursor);
+  }
+
   declaredKeys(request: Call | Query, work: Work): readonly DeclaredKey[] {
     const declared: DeclaredKey[] = [];
     for (const step of stepsOf(request)) {
@@ -167,7 +179,8 @@ export class RedisRunner implements CommandRunner {
         const command = commandOf(this.#node, args);
         for (const spec of command?.row.keys ?? []) {
           const isBlind = ignoresValues(command!, spec, args);
-          for (const key of findKeys(spec, args)) declared.push({ key, isBlind });
+          const isOverwritten = command!.row.overwrites?.(args) === true;
+          for (const key of findKeys(spec, args)) declared.push({ key, isBlind, isOverwritten });
         }
       }
       for (const { key, token } of isMultiBlock(step) ? step.watched : [])
@@ -195,8 +208,7 @@ export class RedisRunner implements CommandRunner {
     work: WorkMeter,
     trial: Trial | undefined,
   ): Outcome | ErrorResponse {
-    this.#random = trial?.random ?? this.#node.random;
-    this.#lua ??= this.#createLua(work);
+    this.#lua ??= new LuaHost(work, this.#random, this.#node.scriptLimits);
     const scripts = this.#findScripts(pipeline);
     if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
@@ -207,6 +219,7 @@ export class RedisRunner implements CommandRunner {
       work,
       scripts,
       trial,
+      seed: pipeline.seed ?? this.#parkedSeeds.get(request) ?? this.#seeds.below(SEEDS),
       commands: pipeline.steps.map(this.#commandOfStep),
       replies: [],
       scriptKeys: pipeline.wantsScriptKeys ? [] : undefined,
@@ -214,12 +227,19 @@ export class RedisRunner implements CommandRunner {
       partBytes: undefined,
       heldBytes: 0,
       abort: undefined,
+      needsDisk: false,
     };
     const execution = new Execution(this.#nodeFor(run), this.#lua, this.#writer, run);
     if (trial === undefined) this.#resume(execution, run);
     const { errors } = this.#writer;
     const obstacle = this.#runSteps(execution, run);
     const { replies, scriptKeys, abort } = run;
+    const isParked = run.needsDisk && replies.length === 0;
+    if (isParked && pipeline.seed === undefined) this.#parkedSeeds.set(request, run.seed);
+    if (pipeline.ticket !== undefined && trial === undefined) {
+      if (isParked) this.waiters.parked(execution.user, pipeline.ticket);
+      else this.waiters.returned(execution.user, pipeline.ticket, transaction);
+    }
     if (obstacle !== undefined && replies.length === 0) {
       run.resumed?.snapshot.release();
       return obstacle;
@@ -237,22 +257,9 @@ export class RedisRunner implements CommandRunner {
   readonly #commandOfStep = (step: Step): Command | undefined =>
     isMultiBlock(step) ? undefined : commandOf(this.#node, step);
 
-  /**
-   * Creates the Lua host, which serves all later requests too. `#random` can change with each request, so the
-   * host gets a wrapper that looks it up at every call.
-   */
-  #createLua(work: WorkMeter): LuaHost {
-    const random: Random = { below: (bound) => this.#random.below(bound), float: () => this.#random.float() };
-    return new LuaHost(work, random, this.#node.scriptLimits);
-  }
-
-  /**
-   * Picks up a command that was sent before: removes the waiter of a blocking command, or loads the state of
-   * a paused read. Also decides whether a read may pause in this request.
-   */
+  /** Loads the state of a paused read, and decides whether a read may pause in this request. */
   #resume(execution: Execution, run: PipelineRun): void {
-    const { ticket, cursor } = run.pipeline;
-    if (ticket !== undefined) this.waiters.returned(execution.user, ticket, run.transaction);
+    const { cursor } = run.pipeline;
     if (cursor === undefined) return;
     if (cursor !== 0) run.resumed = this.#paused.take(cursor, execution.user, run.transaction);
     execution.paused = run.resumed?.resumable;
@@ -287,42 +294,60 @@ export class RedisRunner implements CommandRunner {
   /**
    * Runs one step atomically, and leaves its reply in `#reply`. If the step cannot finish in this request, it
    * leaves no writes, and the result is the reason.
+   *
+   * This is the only place that undoes a step. It keeps the step's effects only if `#runStep` has returned
+   * without a reason, and the step has met no obstacle.
    */
   #attempt(execution: Execution, run: PipelineRun, step: Step): ErrorResponse | undefined {
-    const { transaction, trial, work, heldBytes } = run;
-    const { scope } = transaction;
-    const isFirst = run.replies.length === 0;
-    const command = run.commands[run.replies.length];
-    // The replies of a write request are stored in the log. To keep the log small, a read with a long reply
-    // ends the pipeline, and is sent again in its own request.
-    const mustBeShort = !isFirst && run.request.kind === "call";
-    const pauseBytes = mustBeShort ? LOGGED_READ_BYTES_MAX : run.partBytes;
+    const { scope } = run.transaction;
     this.#reply.reset();
     this.#reports.length = 0;
     execution.savepoint();
     execution.scriptKeys = run.scriptKeys && new ScriptKeyLog();
+    let reason: ErrorResponse | undefined;
+    let hasAborted = false;
     try {
-      if (!enterStep(scope, keysOfStep(step, command, this.#node), isFirst, command)) return SEND_AGAIN;
-      execution.discardRisk = trial !== undefined ? "high" : scope.mayMeetObstacle ? "low" : undefined;
-      run.heldBytes = work.measure(() => this.#runStep(execution, run, step, pauseBytes));
-      if (run.heldBytes > heldBytes && !mustBeShort) this.#paused.admit(run.heldBytes);
-      const isLong = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
-      if (mustBeShort && execution.isRead && isLong) return SEND_AGAIN;
-      transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
+      reason = this.#runStep(execution, run, step);
     } catch (error) {
+      hasAborted = true;
       run.abort = this.#node.failureResponse(error);
-      execution.abortStep();
       // The coordinator has lower size limits than a group. It also runs some single-group steps, to keep a
       // connection's steps in order. So if a step is too large for the coordinator, treat the error as an
       // obstacle, and the client's node can send the step to the step's own group.
-      const mayFitInGroup = run.abort.error === "TOO_LARGE" && trial !== undefined;
-      if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) return run.abort;
+      const mayFitInGroup = run.abort.error === "TOO_LARGE" && run.trial !== undefined;
+      if (mayFitInGroup && this.#node.features.isActive("stepRefusals")) reason = run.abort;
       this.#reply.reset();
       this.#writer.error(errorText(run.abort));
     }
-    const obstacle = scope.takeObstacle();
-    if (obstacle !== undefined) execution.rollBack();
-    return obstacle;
+    run.needsDisk = scope.misses > 0;
+    reason = scope.takeObstacle() ?? reason;
+    if (hasAborted || reason !== undefined) execution.rollBack();
+    return reason;
+  }
+
+  /**
+   * Executes a step within the limits of work and size. Returns `SEND_AGAIN` if the step belongs in another
+   * request. The caller undoes the step in that case, and if this method throws.
+   */
+  #runStep(execution: Execution, run: PipelineRun, step: Step): ErrorResponse | undefined {
+    const { transaction, trial, work, heldBytes } = run;
+    const { scope } = transaction;
+    const isFirst = run.replies.length === 0;
+    const command = run.commands[run.replies.length];
+    if (!enterStep(scope, keysOfStep(step, command, this.#node), isFirst, command)) return SEND_AGAIN;
+    // The replies of a write request are stored in the log. To keep the log small, a read with a long reply
+    // ends the pipeline, and is sent again in its own request.
+    const mustBeShort = !isFirst && run.request.kind === "call";
+    const pauseBytes = mustBeShort ? LOGGED_READ_BYTES_MAX : run.partBytes;
+    const mayBeDiscarded = scope.mayMeetObstacle || (mustBeShort && !mayWrite(step, command, this.#node));
+    execution.discardRisk = trial !== undefined ? "high" : mayBeDiscarded ? "low" : undefined;
+    this.#random.restart(trial?.random ?? this.#seedOf(run));
+    run.heldBytes = work.measure(() => this.#runCommands(execution, run, step, pauseBytes));
+    if (run.heldBytes > heldBytes && !mustBeShort) this.#paused.admit(run.heldBytes);
+    const isLong = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
+    if (mustBeShort && execution.isRead && isLong) return SEND_AGAIN;
+    transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
+    return undefined;
   }
 
   /**
@@ -330,7 +355,7 @@ export class RedisRunner implements CommandRunner {
    * instead of waiting. Returns the bytes of memory that a paused read holds, or 0 if the step has not
    * paused.
    */
-  #runStep(execution: Execution, run: PipelineRun, step: Step, pauseBytes: number | undefined): number {
+  #runCommands(execution: Execution, run: PipelineRun, step: Step, pauseBytes: number | undefined): number {
     const { scope } = run.transaction;
     run.work.hold(run.heldBytes);
     scope.allowMisses(true);
@@ -340,14 +365,20 @@ export class RedisRunner implements CommandRunner {
       const failure = execution.endStep();
       if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);
       this.#checkReply(this.#reply.length);
-      if (scope.misses > 0) {
-        const silent = new Execution(withoutReports(this.#node), this.#lua!, this.#writer, run);
-        prefetchElements(step, silent, scope);
-      } else execution.checkGrowth();
+      if (scope.misses > 0) prefetchElements(step, this.#node, run.transaction);
+      else execution.checkGrowth();
     } finally {
       scope.allowMisses(false);
     }
     return execution.paused === undefined ? 0 : run.work.heldBytes;
+  }
+
+  /**
+   * The seed of the current step's random numbers. A later part of a long read must not repeat the numbers of
+   * the first part, so it uses the node's generator.
+   */
+  #seedOf({ seed, replies, resumed }: PipelineRun): number | Random {
+    return resumed === undefined ? seed + replies.length : this.#seeds;
   }
 
   /**
@@ -373,7 +404,7 @@ export class RedisRunner implements CommandRunner {
     if (trial !== undefined) {
       const { clock } = this.#node;
       const replayed = { nowMs: () => clock.nowMs(), timer: clock.timer.bind(clock), wallMs: trial.wallMs };
-      return { ...withDeferredReports(node, this.#reports, trial.random), clock: replayed };
+      return { ...withDeferredReports(node, this.#reports), clock: replayed };
     }
     if ((!scope.mayMeetObstacle && !scope.mayMiss) || !mayReportEarly(steps, commands)) return node;
     // `isFinal` is called when `#reports` has grown too large. A result of `true` means that the step will
@@ -385,7 +416,7 @@ export class RedisRunner implements CommandRunner {
       scope.allowMisses(false);
       return true;
     };
-    return withDeferredReports(node, this.#reports, this.#random, isFinal);
+    return withDeferredReports(node, this.#reports, isFinal);
   }
 
   /**
@@ -420,8 +451,8 @@ export class RedisRunner implements CommandRunner {
     const { resumed, heldBytes } = run;
     if (paused !== undefined && !hasFailed) {
       const snapshot = resumed?.snapshot ?? run.transaction.snapshot();
-      const cursor = this.#paused.add({ resumable: paused, user, heldBytes, snapshot });
-      return { isFirst: resumed === undefined, cursor };
+      this.#lastCursor = this.#paused.add({ resumable: paused, user, heldBytes, snapshot });
+      return { isFirst: resumed === undefined, cursor: this.#lastCursor };
     }
     resumed?.snapshot.release();
     return resumed === undefined || hasFailed ? undefined : { isFirst: false, cursor: 0 };
@@ -461,6 +492,11 @@ function mayReportEarly(steps: readonly Step[], commands: PipelineRun["commands"
     if (command?.isRead && command.hasSeveralKeys && step.length > 2) return true;
   }
   return false;
+}
+
+function mayWrite(step: Step, command: Command | undefined, commands: CommandFinder): boolean {
+  if (!isMultiBlock(step)) return command?.isWrite === true;
+  return step.commands.some((args) => commandOf(commands, args)?.isWrite);
 }
 
 function stepsOf(request: Call | Query): readonly Step[] {

@@ -17,7 +17,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { CollectionType } from "../../data/collection-header.ts";
 import type { Transaction } from "../../data/transaction.ts";
-import type { Clock } from "../../env/env.ts";
+import type { Clock, Timer } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { type Consumer, popConsumer, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
 import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
@@ -43,6 +43,8 @@ interface Waiter {
    * go first.
    */
   state: "waiting" | "woken" | "late";
+  /** Makes a woken consumer late. */
+  lateTimer: Timer | undefined;
 }
 
 interface WaitedKey {
@@ -55,6 +57,11 @@ interface WaitedKey {
 
 /** If a woken client has not repeated its command after this long, the next client in line is woken. */
 const LATE_AFTER_MS = 100;
+/**
+ * The same for a client whose repeated command waits for the disk. The limit is needed because the command is
+ * dropped without notice if it times out, or if its client leaves.
+ */
+const PARKED_LATE_AFTER_MS = 1_000;
 const WAKE_AGAIN_MS = 200;
 /**
  * While a client is blocked, its node sends the command again periodically, and once more at the timeout. If
@@ -123,6 +130,7 @@ export class Waiters {
       expiresMs:
         this.#deps.clock.nowMs() + Math.min(timeoutMs || WAIT_RENEWAL_MS, WAIT_RENEWAL_MS) + GRACE_MS,
       state: "waiting",
+      lateTimer: undefined,
     };
     this.#byId.set(waiter.id, waiter);
     for (const { readers, queues } of waiter.keys) {
@@ -136,9 +144,15 @@ export class Waiters {
     this.#scheduleSweep();
   }
 
+  /** Keeps a woken client's place in line while its repeated command waits for the disk. */
+  parked(user: string | undefined, ticket: Ticket): void {
+    const waiter = this.#byId.get(idOf(user, ticket));
+    if (waiter?.state === "woken") this.#expectWithin(waiter, PARKED_LATE_AFTER_MS);
+  }
+
   /**
-   * Removes the waiter of a client that has sent its blocking command again. Call this before executing the
-   * command.
+   * Removes the waiter of a client whose blocking command has run again. If the command still blocks, call
+   * `add` afterwards.
    */
   returned(user: string | undefined, ticket: Ticket, transaction: Transaction): void {
     const waiter = this.#byId.get(idOf(user, ticket));
@@ -194,8 +208,14 @@ export class Waiters {
   #wake(waiter: Waiter): void {
     if (waiter.state !== "waiting") return;
     waiter.state = "woken";
+    this.#expectWithin(waiter, LATE_AFTER_MS);
     this.#send(waiter);
-    if (waiter.consumer !== undefined) this.#deps.clock.timer(LATE_AFTER_MS, () => this.#markLate(waiter));
+  }
+
+  #expectWithin(waiter: Waiter, delayMs: number): void {
+    if (waiter.consumer === undefined) return;
+    waiter.lateTimer?.cancel();
+    waiter.lateTimer = this.#deps.clock.timer(delayMs, () => this.#markLate(waiter));
   }
 
   #send(waiter: Waiter): void {

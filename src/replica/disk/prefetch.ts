@@ -64,14 +64,14 @@ export function prefetchKeys(
   keys: readonly DeclaredKey[],
 ): void {
   if (keys.length < 2) return;
-  prefetch(data, keys, ({ key, isBlind, token }) => {
+  prefetch(data, keys, ({ key, isOverwritten }) => {
     const shard = scope.shardOf(key);
     // A blind write, such as SET, reads the old value only if that value may have pages or a deadline, or if
     // the size of the keyspace is being counted.
     const readsOld =
       data.withDependents.has(keyspaceShardOf(shard, keyspace)) ||
       data.counters.find(shard, keyspace) !== undefined;
-    const isRead = !isBlind || token !== undefined || readsOld;
+    const isRead = !isOverwritten || readsOld;
     if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;
     return data.get(shard, keyspace, key)?.value;
   });

@@ -113,7 +113,9 @@ export class GroupReader {
       case "query":
         response = this.#runCommands(home, request, ageMs, time, locks, mayMiss);
         if (response === LOCKED || response === ON_DISK) return response;
+        if (transaction.metOverdueKey) this.#deps.runner.discardResult?.();
         if (transaction.scope.needsPin && !machine.isPinned) {
+          this.#deps.runner.discardResult?.();
           if (request.consistency === "stale") return NEEDS_LEADER;
           this.#pin = machine.pinCommand;
           return undefined;

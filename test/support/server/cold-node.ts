@@ -50,6 +50,10 @@ export class ColdNode {
   /** Moves all data to tables, and out of the page cache. */
   async chill(): Promise<void> {
     await this.memory.node.components!.engine.compact();
+    this.dropPageCache();
+  }
+
+  dropPageCache(): void {
     this.#cached.clear();
   }
 

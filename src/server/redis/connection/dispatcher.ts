@@ -30,8 +30,9 @@ import type { PendingCommand } from "./pending-command.ts";
 import { hasCoordinator } from "./plan.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
 import { ReadOrder } from "./read-order.ts";
+import type { ReadWindow } from "./read-window.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import { callOf, isError, repeated, scoped } from "./requests.ts";
+import { callOf, isError, releaseOf, repeated, scoped } from "./requests.ts";
 import { ScatterGather } from "./scatter-gather.ts";
 import type { Route, Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
@@ -41,6 +42,7 @@ import { StreamedReply } from "./streamed-reply.ts";
  * client's node.
  */
 const NO_STEP: Arguments = [];
+const IGNORED: ReplySink = { reply() {} };
 const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
@@ -54,6 +56,7 @@ export class Dispatcher implements ReplySink {
   readonly #readOrder = new ReadOrder(({ request, position }) =>
     this.#client.server.guard.later(() => this.send(request, position)),
   );
+  readonly #window: ReadWindow;
   #isFlushScheduled = false;
   /**
    * Set once an unsent command was cancelled because the client disconnected. The later commands must not run
@@ -61,10 +64,11 @@ export class Dispatcher implements ReplySink {
    */
   #hasWithdrawn = false;
 
-  constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler) {
+  constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler, window: ReadWindow) {
     this.#client = client;
     this.#replies = replies;
     this.#scheduler = scheduler;
+    this.#window = window;
   }
 
   get ordersWrites(): boolean {
@@ -103,7 +107,11 @@ export class Dispatcher implements ReplySink {
     }
     this.#sendAlone(pending);
     // On a single node, most reads are answered synchronously, and need no tracking.
-    if (!pending.isDone) this.#scheduler.track(pending, route);
+    if (pending.isDone) return;
+    this.#scheduler.track(pending, route);
+    if (pending.access !== "readKeys") return;
+    pending.windowKeys = pending.keys?.length || 1;
+    this.#window.add(pending.windowKeys);
   }
 
   /** Sends the next pipeline of each `GroupQueue` that has none in flight. */
@@ -143,6 +151,7 @@ export class Dispatcher implements ReplySink {
     if (error !== undefined) guardState(this.#client, pending, error);
     if (pending.blocking !== undefined) this.#client.server.blocked.remove(this.#client.id);
     this.#scheduler.replied(pending);
+    if (pending.windowKeys > 0) this.#window.remove(pending.windowKeys, error === undefined);
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
     if (!this.#scheduler.hasPipeline || this.#isFlushScheduled) return;
@@ -177,11 +186,9 @@ export class Dispatcher implements ReplySink {
     try {
       const response = withoutSiblings(received);
       const value = response.kind === "value" ? response.value : undefined;
-      if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
-      const { orderedRead } = pending;
-      if (orderedRead !== undefined && !this.#readOrder.accepts(orderedRead)) {
-        this.#client.server.overtakenAtMs = this.#client.server.clock.nowMs();
-        if (value !== undefined) orderedRead.request = repeated(this.#client, orderedRead.request, value);
+      if (this.#repeatsRead(pending, value)) {
+        if (value !== undefined && pending.read?.kind === "query")
+          this.#release(pending, decodeResult(value).part?.cursor);
         return;
       }
       if (response.kind === "error" && this.#resend(pending, response.error)) return;
@@ -207,6 +214,25 @@ export class Dispatcher implements ReplySink {
     const text = error instanceof CommandError ? error.message : errorText(failureResponse(error, log));
     this.#replies.abort();
     for (const failed of pipeline) this.#replies.error(failed.position, text);
+  }
+
+  /**
+   * Whether the response to a read must be dropped, because the output is full or the read has overtaken an
+   * earlier one. The read is then sent again later.
+   */
+  #repeatsRead({ read, orderedRead, position }: PendingCommand, value: Uint8Array | undefined): boolean {
+    if (read !== undefined && this.#replies.defers(position, read, value)) return true;
+    if (orderedRead === undefined || this.#readOrder.accepts(orderedRead)) return false;
+    this.#client.server.overtakenAtMs = this.#client.server.clock.nowMs();
+    if (value !== undefined) orderedRead.request = repeated(this.#client, orderedRead.request, value);
+    return true;
+  }
+
+  /** Frees the memory and the snapshot that the leader holds for the further parts of a long read. */
+  #release({ read }: PendingCommand, cursor: number | undefined): void {
+    if (!cursor || read?.kind !== "query") return;
+    const { guard, handler } = this.#client.server;
+    guard.later(() => handler.execute(releaseOf(read, cursor), IGNORED, 0, "forward"));
   }
 
   #mix(exec: PendingCommand, commands: readonly QueuedCommand[]): void {
@@ -458,6 +484,7 @@ export class Dispatcher implements ReplySink {
     const reply = new StreamedReply(
       {
         request: (cursor, sink) => client.execute(callOf(client, [pending], false, cursor), sink, 0),
+        release: (cursor) => this.#release(pending, cursor),
         resume: () => connection.queueFlush(),
         abort: (reason) => connection.disconnect(reason),
       },

@@ -13,6 +13,8 @@ export interface LongReply {
   readonly isShort: boolean;
   /** Writes the next part. Returns whether the reply is complete. */
   write(writer: RespWriter): boolean;
+  /** Called if the rest of the reply will not be written. */
+  cancel?(): void;
 }
 
 /**

@@ -28,6 +28,8 @@ export class PendingCommand {
   /** For a write: when the node's `WriteGate` let it through, and its size. */
   admittedMs: number | undefined = undefined;
   admittedBytes = 0;
+  /** For a read: the number of keys with which it counts in its connection's `ReadWindow`. */
+  windowKeys = 0;
   isDone = false;
   plan: Plan = "local";
 
@@ -57,6 +59,8 @@ export class PendingCommand {
   step: Step;
   bytes = 0;
   scripts = NO_SCRIPTS;
+  /** The seed of the step's random choices, from the time that it is first sent. */
+  seed: number | undefined = undefined;
 
   /** How to convert the response into a Redis reply, if the command was not sent as a step. */
   shape: Shape | undefined = undefined;

@@ -30,6 +30,7 @@ import type { PendingCommand } from "./pending-command.ts";
 import { plan } from "./plan.ts";
 import type { QueuedCommands } from "./queued-commands.ts";
 import { answerGet, GET } from "./quick-get.ts";
+import { ReadWindow } from "./read-window.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { scoped } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -80,6 +81,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly #replies: ReplyQueue;
   readonly #admission: Admission;
   readonly #scheduler: Scheduler;
+  readonly #readWindow: ReadWindow;
   readonly #dispatcher: Dispatcher;
   readonly #connectedMs: number;
   /**
@@ -115,7 +117,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     );
     this.#admission = new Admission(this, this.#replies);
     this.#scheduler = new Scheduler(this, this.#replies);
-    this.#dispatcher = new Dispatcher(this, this.#replies, this.#scheduler);
+    this.#readWindow = new ReadWindow(flushQueue.reads, clock);
+    this.#dispatcher = new Dispatcher(this, this.#replies, this.#scheduler, this.#readWindow);
   }
 
   applyPreset({ user, database, readsStale }: RedisPreset): void {
@@ -153,6 +156,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       this.#replies.isFull ||
       this.#scheduler.isFull ||
       this.#dispatcher.isRepeatingReads ||
+      this.#readWindow.isFull ||
       this.connection.isCongested
     );
   }
@@ -316,6 +320,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   closed(): void {
     this.server.closed(this);
+    this.#replies.cancelLists();
+    this.#readWindow.close();
     // Send the writes that are still queued. A client may disconnect without waiting for their replies.
     if (this.#scheduler.hasPipeline) this.server.guard.later(this.#dispatcher.flush);
   }

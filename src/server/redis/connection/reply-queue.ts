@@ -227,11 +227,17 @@ export class ReplyQueue {
       this.reserve(-list.reservedBytes);
       const writer = this.begin(position);
       if (isWhole) while (!list.write(writer));
+      else list.cancel?.();
       this.end(position);
     } else {
       this.#entry(position).list = list;
       this.#connection.queueFlush();
     }
+  }
+
+  /** Gives up the unfinished long replies. Call it when the connection has closed. */
+  cancelLists(): void {
+    for (let i = 0; i < this.#length; i++) this.#entry(this.#head + i).list?.cancel?.();
   }
 
   /** Writes the next part of the oldest reply, if that is a long list and the client has read enough. */

@@ -1,4 +1,10 @@
-import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import {
+  decodeResult,
+  isMultiBlock,
+  SEEDS,
+  type Step,
+  sizeOfStep,
+} from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import { coordinated } from "../../../../protocol/client/coordinated.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
@@ -17,6 +23,7 @@ import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
 const commands = new Uint8Array(0);
+const NO_COMMAND: Step = [new Uint8Array(0)];
 /** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
 const HEADER_BYTES = 256;
 
@@ -26,7 +33,7 @@ const HEADER_BYTES = 256;
  * read continues.
  */
 export function callOf(
-  { database, protocolVersion }: Client,
+  { database, protocolVersion, server }: Client,
   queued: readonly PendingCommand[],
   withTexts: boolean,
   cursor = 0,
@@ -37,7 +44,9 @@ export function callOf(
   const steps: Step[] = [];
   let bytes = HEADER_BYTES;
   let wantsScriptKeys = false;
+  const seed = queued[0]!.seed ?? server.random.below(SEEDS);
   for (const pending of queued) {
+    pending.seed = seed + steps.length;
     steps.push(pending.step);
     bytes += pending.bytes || sizeOfStep(pending.step);
     wantsScriptKeys ||= pending.tracking?.wantsKeys === true;
@@ -54,6 +63,7 @@ export function callOf(
     steps,
     ticket: blocking?.ticket(),
     cursor: isReadOnly && !isDivisibleRead && !isCoordinated ? cursor : undefined,
+    seed: server.features.isActive("stepSeeds") ? seed : undefined,
     bytes,
   };
   // Reads across groups, blocking reads and reads under WATCH must run on the leader. They ask for `lease`,
@@ -75,6 +85,15 @@ export function repeated({ server }: Client, request: ReadRequest, result: Uint8
   if (decodeResult(result).replies.length === 0) return request;
   const repetition = { ...request, pipeline: { ...pipeline, isRepeat: true } };
   return repetition;
+}
+
+/**
+ * Returns a query that makes the leader free the long read that `read` has started. A leader frees a read
+ * when a request with its cursor fails, so the query has a command that no leader knows.
+ */
+export function releaseOf(read: LocalCall, cursor: number): LocalCall {
+  const pipeline = { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: HEADER_BYTES };
+  return { ...read, pipeline };
 }
 
 /** Builds a request with a single step: a query if `consistency` is given, and otherwise a call. */

@@ -8,6 +8,8 @@ import type { LongReply } from "./list-reply.ts";
 export interface StreamedReplyDependencies {
   /** Requests the part that follows `cursor`. */
   request(cursor: number, sink: ReplySink): void;
+  /** Tells the leader that the part after `cursor` will not be requested. */
+  release(cursor: number): void;
   /** Calls `write` soon. */
   resume(): void;
   /** Closes the connection, because a reply that has begun cannot be completed. */
@@ -27,8 +29,9 @@ export class StreamedReply implements LongReply, ReplySink {
   readonly #deps: StreamedReplyDependencies;
   /** Waits to be written; `undefined` while the next part is in flight. */
   #part: Uint8Array | string | undefined;
-  /** 0 after the last part. */
+  /** 0 after the last part, and while the next part is in flight. */
   #cursor = 0;
+  #isCancelled = false;
   readonly #sent = { bytes: 0, checksum: 0 };
   /** The same for the current execution of the read. */
   readonly #received = { bytes: 0, checksum: 0 };
@@ -42,7 +45,14 @@ export class StreamedReply implements LongReply, ReplySink {
     if (response.kind === "value" && response.value !== undefined) this.#accept(decodeResult(response.value));
     else if (this.#sent.bytes === 0) this.#part = errorText(response);
     else this.#deps.abort(`a long reply was interrupted: ${errorText(response)}`);
-    this.#deps.resume();
+    if (this.#isCancelled) this.cancel();
+    else this.#deps.resume();
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    if (this.#cursor !== 0) this.#deps.release(this.#cursor);
+    this.#cursor = 0;
   }
 
   write(writer: RespWriter): boolean {
@@ -55,13 +65,16 @@ export class StreamedReply implements LongReply, ReplySink {
     this.#part = undefined;
     writer.append(part);
     if (this.#received.bytes > this.#sent.bytes) Object.assign(this.#sent, this.#received);
-    if (this.#cursor === 0) return true;
-    this.#deps.request(this.#cursor, this);
+    const cursor = this.#cursor;
+    if (cursor === 0) return true;
+    this.#cursor = 0;
+    this.#deps.request(cursor, this);
     return false;
   }
 
   #accept({ replies, part: { isFirst, cursor } = { isFirst: true, cursor: 0 } }: CallResult): void {
     const [sent, received] = [this.#sent, this.#received];
+    this.#cursor = cursor;
     if (isFirst) Object.assign(received, { bytes: 0, checksum: 0 });
     const bytes = replies[0]!;
     const skipped = Math.min(bytes.length, sent.bytes - received.bytes);
@@ -74,6 +87,5 @@ export class StreamedReply implements LongReply, ReplySink {
     this.#part = new Uint8Array(bytes.subarray(skipped));
     received.checksum = Bun.hash.crc32(this.#part, received.checksum);
     received.bytes += this.#part.length;
-    this.#cursor = cursor;
   }
 }
