@@ -106,8 +106,9 @@ export class Collection {
   }
 
   /**
-   * Reports `event` and deletes the key with all its pages. Use it instead of `save` if the tree still has
-   * items but none of them counts, as in a hash whose fields have all expired.
+   * Reports `event` and deletes the key with all its pages, at a cost that does not depend on their number.
+   * Use it instead of removing all items, or instead of `save` if none of the remaining items counts, as in a
+   * hash whose fields have all expired.
    */
   discard(event: string): void {
     this.notify(event);

@@ -51,6 +51,6 @@ export function readOnlyCopy(): TransactionAborted {
 export function transactionTooLarge(bytesMax: number): TransactionAborted {
   return new TransactionAborted(
     "TOO_LARGE",
-    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed`,
+    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed. Divide the work into commands with fewer elements`,
   );
 }

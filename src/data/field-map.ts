@@ -10,6 +10,8 @@ import {
   WHOLE_SCAN_STRING_BYTES_MAX,
 } from "./hashed-keys.ts";
 import type { Cursor } from "./tree/cursor.ts";
+import { readField } from "./tree/fields.ts";
+import type { Spans } from "./tree/spans.ts";
 
 /**
  * The maximum number of fields in a compact map. Redis keeps the order of hashes and integer sets up to this
@@ -92,6 +94,16 @@ export class FieldMap {
   deleteAt(rank: number): void {
     this.collection.tree.removeRange(rank, rank + 1);
     this.#hashes?.splice(rank, 1);
+  }
+
+  /** Deletes the fields at the ranks in `spans`, and passes each to `take`, in no particular order. */
+  takeFields(spans: Spans, take: (field: Uint8Array) => void): void {
+    const skip = this.isCompact ? 0 : HASH_BYTES;
+    this.collection.tree.removeSpans(spans, (pages, leaf, index) => {
+      take(readField(pages, leaf, leaf.keyAt(index), skip));
+      return true;
+    });
+    this.#hashes = undefined;
   }
 
   /** Returns a cursor over the ranks in [from, to). Use `fieldOf` to read the field at the cursor. */

@@ -19,6 +19,7 @@ import {
 } from "./hashed-keys.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Cursor } from "./tree/cursor.ts";
+import { compareField, type ItemTest } from "./tree/fields.ts";
 import { NO_BYTES } from "./tree/page.ts";
 
 export interface ScoredMember {
@@ -38,7 +39,13 @@ const MEMBER_OFFSET = 9;
  * Redis scans a sorted set up to this size in one step and in order, and programs have come to rely on that.
  */
 const ORDERED_SCAN_MEMBERS_MAX = 128;
-const REMOVED_AT_A_TIME = 32;
+/**
+ * Searching the hashed half for one member costs about as much as a pass over it costs for this many bytes
+ * of the set.
+ */
+const PASS_BYTES_PER_SEARCH = 4096;
+/** Up to this many members are always removed one by one. */
+const SEARCHES_MAX = 32;
 const scratch = new DataView(new ArrayBuffer(8));
 
 /** See `Collection.open`. */
@@ -97,19 +104,22 @@ export class SortedSet {
     return tree.delete(orderedKey(score, member));
   }
 
-  /** Yields after every few members. */
-  *removeRange({ from, to }: RankRange): Generator<void, void> {
-    const { tree } = this.collection;
-    const isAll = to - from === this.size;
-    for (let left = to - from; left > 0; left -= REMOVED_AT_A_TIME) {
-      const count = Math.min(left, REMOVED_AT_A_TIME);
-      if (isAll) tree.removeRange(0, 2 * count);
-      else {
-        const removed = [...this.entries(from, from + count)];
-        tree.removeRange(this.size + from, this.size + from + count);
+  removeRange({ from, to }: RankRange): void {
+    const { tree, bytes } = this.collection;
+    const { size } = this;
+    const count = to - from;
+    if (count === size) tree.removeRange(0, 2 * size);
+    else if (count > SEARCHES_MAX && count * PASS_BYTES_PER_SEARCH >= bytes) {
+      const test = isBetween(tree.keyAt(size + from), tree.keyAt(size + to - 1));
+      tree.removeRange(size + from, size + to);
+      tree.removeSpans([0, size], test);
+    } else {
+      // The members are removed in batches, which limits the memory for their copies.
+      for (let left = count; left > 0; left -= SEARCHES_MAX) {
+        const removed = [...this.entries(from, from + Math.min(left, SEARCHES_MAX))];
+        tree.removeRange(this.size + from, this.size + from + removed.length);
         for (const { member } of removed) tree.delete(hashedKey(member));
       }
-      yield;
     }
   }
 
@@ -181,6 +191,22 @@ export class SortedSet {
 export function scoreAt(cursor: Cursor): number {
   const value = cursor.value();
   return value.length > 0 ? decodeScore(value, 0) : decodeScore(cursor.key(), 1);
+}
+
+/** Selects the items of the hashed half whose ordered keys are from `first` to `last`, both included. */
+function isBetween(first: Uint8Array, last: Uint8Array): ItemTest {
+  const [firstScore, firstMember] = [first.slice(1, MEMBER_OFFSET), first.subarray(MEMBER_OFFSET)];
+  const [lastScore, lastMember] = [last.slice(1, MEMBER_OFFSET), last.subarray(MEMBER_OFFSET)];
+  return (pages, leaf, index) => {
+    const key = leaf.keyAt(index);
+    const value = leaf.valueAt(index);
+    return (
+      (compareField(pages, leaf, value, 0, lastScore) ||
+        compareField(pages, leaf, key, HASH_BYTES, lastMember)) <= 0 &&
+      (compareField(pages, leaf, value, 0, firstScore) ||
+        compareField(pages, leaf, key, HASH_BYTES, firstMember)) >= 0
+    );
+  };
 }
 
 /** With one byte of `padding`, the result is the smallest key after that of the member. */

@@ -8,7 +8,8 @@
  *     01 group 02 consumer id   nothing: the pending entries of each consumer
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
-import { concatBytes, equalBytes } from "../../lib/bytes.ts";
+import { concatBytes, equalBytes, nameOfBytes } from "../../lib/bytes.ts";
+import { hasValue } from "../tree/fields.ts";
 import { NO_BYTES } from "../tree/page.ts";
 import { ID_BYTES, type StreamId } from "./id.ts";
 import { Section } from "./section.ts";
@@ -38,6 +39,8 @@ export const UNKNOWN = -1;
 const GROUPS = Uint8Array.of(0);
 const NUMBER_BYTES = 6;
 const U56 = 7;
+/** Deleting one pending entry by its id costs about as much as a pass over this many. */
+const PASSED_PER_SEARCH = 64;
 
 /** Changes reach the transaction with `Stream.save`. */
 export class Group {
@@ -135,10 +138,16 @@ export class Group {
   /** Also deletes its pending entries, and returns their number. */
   deleteConsumer(consumer: Consumer): number {
     const owned = this.pendingOf(consumer);
-    const count = owned.size;
-    // This section follows `pending`, so its distance from the end of the tree does not change.
-    const fromEnd = this.stream.tree.size - owned.all().from;
-    for (let i = 0; i < count; i++) this.pending.delete(owned.keyAt(this.stream.tree.size - fromEnd + i));
+    const { tree } = this.stream;
+    const { from, to } = owned.all();
+    const count = to - from;
+    if (count > 0) {
+      const span = this.pending.between(owned.keyAt(from), owned.keyAt(to - 1));
+      if (count * PASSED_PER_SEARCH >= span.to - span.from)
+        tree.removeSpans([span.from, span.to], hasValue(consumer.name, 2 * U56));
+      // `owned` follows `pending`, so each deletion moves the next id to the rank `from`.
+      else for (let i = 0; i < count; i++) this.pending.delete(owned.keyAt(from));
+    }
     owned.clear();
     this.#consumers.delete(consumer.name);
     return count;
@@ -172,6 +181,23 @@ export class Group {
     const owner = this.findPending(id)?.owner;
     if (owner !== undefined) this.#disown(id, owner);
     return owner !== undefined && this.pending.delete(id);
+  }
+
+  /** Acknowledges the pending entries from `first` to `last`, except those whose ids are in `kept`. */
+  acknowledgeBetween(first: StreamId, last: StreamId, kept: ReadonlySet<string>): void {
+    const { pending } = this;
+    const span = pending.between(first, last);
+    const count = span.to - span.from;
+    if (count === kept.size) return;
+    // Removing a range costs a few searches for each consumer, and removing one entry costs about as much.
+    if (count <= this.consumerCount) {
+      const ids: StreamId[] = [];
+      for (const cursor = pending.range(span); cursor.next(); ) ids.push(pending.keyOf(cursor));
+      for (const id of ids) if (!kept.has(nameOfBytes(id))) this.acknowledge(id);
+      return;
+    }
+    for (const section of [pending, ...this.consumers().map((consumer) => this.pendingOf(consumer))])
+      section.deleteBetween(first, last, kept);
   }
 
   #disown(id: StreamId, owner: Uint8Array): void {

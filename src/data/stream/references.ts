@@ -3,6 +3,7 @@
  * read and acknowledged it.
  */
 import { nameOfBytes } from "../../lib/bytes.ts";
+import type { Spans } from "../tree/spans.ts";
 import { Group } from "./group.ts";
 import { compareIds, MAX_ID, type StreamId } from "./id.ts";
 import { IdCursor } from "./id-cursor.ts";
@@ -53,35 +54,30 @@ export class References {
 export function trimWithReferences(stream: Stream, count: number): void {
   const { entries, firstId } = stream;
   const lastId = entries.keyAt(stream.span.from + count - 1);
-  for (const group of [...Group.all(stream)]) {
-    const ids: StreamId[] = [];
-    for (const cursor = group.pending.range(group.pending.between(firstId, lastId)); cursor.next(); )
-      ids.push(group.pending.keyOf(cursor));
-    for (const id of ids) if (entries.has(id)) group.acknowledge(id);
-  }
+  for (const group of [...Group.all(stream)])
+    group.acknowledgeBetween(firstId, lastId, deletedIds(group, firstId, lastId));
   stream.trim(count);
+}
+
+/** The names of the ids from `first` to `last` that are pending in the group, but whose entry was deleted. */
+function deletedIds({ stream, pending }: Group, first: StreamId, last: StreamId): Set<string> {
+  const names = new Set<string>();
+  const cursor = new IdCursor(pending, pending.between(first, last));
+  if (cursor.id === undefined) return names;
+  for (const entry = new IdCursor(stream.entries, stream.span); cursor.id !== undefined; cursor.skip(1))
+    if (!entry.seek(cursor.id)) names.add(nameOfBytes(cursor.id));
+  return names;
 }
 
 /**
  * Among the `examined` oldest entries, removes up to `count` that no group refers to. Returns their number.
  */
 export function trimUnreferenced(stream: Stream, count: number, examined: number): number {
-  let removed = 0;
-  for (const { offset, length } of unreferencedRuns(stream, count, examined)) {
-    stream.trim(length, offset - removed);
-    removed += length;
-  }
-  return removed;
-}
-
-/** Consecutive entries. `offset`: the number of entries before them. */
-interface Run {
-  readonly offset: number;
-  readonly length: number;
+  return stream.trimSpans(unreferencedSpans(stream, count, examined));
 }
 
 /** Merges the entries with the pending ids of all groups. */
-function unreferencedRuns(stream: Stream, count: number, examined: number): Run[] {
+function unreferencedSpans(stream: Stream, count: number, examined: number): Spans {
   const { entries, firstId } = stream;
   const { from } = stream.span;
   const groups = [...Group.all(stream)];
@@ -91,7 +87,7 @@ function unreferencedRuns(stream: Stream, count: number, examined: number): Run[
   const cursors = groups
     .map(({ pending }) => new IdCursor(pending, pending.between(firstId, readByAll)))
     .filter(({ id }) => id !== undefined);
-  const runs: Run[] = [];
+  const spans: number[] = [];
   for (let left = count; left > 0 && entry.id !== undefined; ) {
     const { id, rank } = entry;
     const holder = cursors.find((cursor) => cursor.seek(id));
@@ -101,11 +97,11 @@ function unreferencedRuns(stream: Stream, count: number, examined: number): Run[
       if (nextIds.length === 0) entry.skip(to - rank);
       else entry.seek(smallestOf(nextIds));
       const length = Math.min(left, Math.min(entry.rank, to) - rank);
-      runs.push({ offset: rank - from, length });
+      spans.push(rank, rank + length);
       left -= length;
     }
   }
-  return runs;
+  return spans;
 }
 
 /**

@@ -1,5 +1,6 @@
-import { prefixEnd } from "../../lib/bytes.ts";
+import { nameOfBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { Cursor } from "../tree/cursor.ts";
+import { type ItemTest, readField } from "../tree/fields.ts";
 import type { Tree } from "../tree/tree.ts";
 import { adjacentId, type StreamId } from "./id.ts";
 
@@ -42,6 +43,18 @@ export class Section {
   /** Returns whether the key existed. */
   delete(key: Uint8Array): boolean {
     return this.#tree.delete(this.#fullKey(key));
+  }
+
+  /**
+   * In a section whose keys are ids: deletes those from `start` to `end`, both included, unless `kept` has
+   * their `nameOfBytes`.
+   */
+  deleteBetween(start: StreamId, end: StreamId, kept: ReadonlySet<string>): void {
+    const { from, to } = this.between(start, end);
+    const isDeleted: ItemTest = (pages, leaf, index) =>
+      !kept.has(nameOfBytes(readField(pages, leaf, leaf.keyAt(index), this.#prefix.length)));
+    if (kept.size === 0) this.#tree.removeRange(from, to);
+    else this.#tree.removeSpans([from, to], isDeleted);
   }
 
   clear(): void {

@@ -10,6 +10,7 @@
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { Collection } from "../collection.ts";
 import type { Transaction } from "../transaction.ts";
+import type { Spans } from "../tree/spans.ts";
 import type { Tree } from "../tree/tree.ts";
 import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "./id.ts";
 import { Section, type Span } from "./section.ts";
@@ -108,11 +109,18 @@ export class Stream {
     return true;
   }
 
-  /** Removes the `count` oldest entries, apart from the first `kept`. */
-  trim(count: number, kept = 0): void {
-    const from = this.span.from + kept;
+  /** Removes the `count` oldest entries. */
+  trim(count: number): void {
+    const { from } = this.span;
     this.tree.removeRange(from, from + count);
     this.#length -= count;
+  }
+
+  /** Trims the entries at these ranks of the tree. Returns their number. */
+  trimSpans(spans: Spans): number {
+    const count = this.tree.removeSpans(spans);
+    this.#length -= count;
+    return count;
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Splits and merges the pages of a tree. Both functions return the root, which may be a new page. */
+/** Splits and merges the pages of a tree. A function that returns the root may return a new page. */
 import { concatBytes } from "../../lib/bytes.ts";
 import { EMPTY_FIELD, encodeKey, readField, releaseField } from "./fields.ts";
 import { NO_BYTES, Page } from "./page.ts";
@@ -59,17 +59,27 @@ export function mergeUnderfull(cache: PageCache, limits: PageLimits, { pages, in
     const page = pages[height - 1]!;
     const parent = pages[height]!;
     const index = indexes[height]!;
-    if (page.length === 0) removeChild(cache, parent, index, page);
-    else if (fillOf(limits, page) > UNDERFULL) break;
+    if (page.length === 0) removeChild(cache, parent, index);
+    else if (!isUnderfull(limits, page)) break;
     else if (!merge(cache, limits, parent, index) && !merge(cache, limits, parent, index + 1)) break;
   }
-  let root = pages.at(-1)!;
+  return shortenRoot(cache, pages.at(-1)!);
+}
+
+/** Replaces a root that has fewer than two children with its only child, or with an empty leaf. */
+export function shortenRoot(cache: PageCache, oldRoot: Page): Page {
+  if (oldRoot.height > 0 && oldRoot.length === 0) return cache.createRoot(0, NO_BYTES);
+  let root = oldRoot;
   while (root.height > 0 && root.length === 1) {
     const child = cache.load(root.childNumber(0));
-    cache.delete(child);
+    cache.delete(child.number);
     root = cache.createRoot(child.height, child.items(0, child.length));
   }
   return root;
+}
+
+export function isUnderfull(limits: PageLimits, page: Page): boolean {
+  return fillOf(limits, page) <= UNDERFULL;
 }
 
 function fillOf({ leafBytes, innerBytes, items }: PageLimits, page: Page): number {
@@ -101,8 +111,9 @@ function takeFirstKey(page: Page): Uint8Array {
   return field;
 }
 
-function removeChild(cache: PageCache, parent: Page, index: number, child: Page): void {
-  cache.delete(child);
+/** Deletes the child `index`, but not the pages that the child refers to. */
+export function removeChild(cache: PageCache, parent: Page, index: number): void {
+  cache.delete(parent.childNumber(index));
   releaseField(cache, parent, parent.keyAt(index));
   parent.replaceItems(index, 1, NO_BYTES);
   if (index > 0 || parent.length === 0) return;
@@ -111,7 +122,7 @@ function removeChild(cache: PageCache, parent: Page, index: number, child: Page)
 }
 
 /** Appends the child `index` to its left sibling, if both exist and fit into one page. */
-function merge(cache: PageCache, limits: PageLimits, parent: Page, index: number): boolean {
+export function merge(cache: PageCache, limits: PageLimits, parent: Page, index: number): boolean {
   if (index === 0 || index === parent.length) return false;
   const left = cache.load(parent.childNumber(index - 1));
   const right = cache.load(parent.childNumber(index));
@@ -125,7 +136,7 @@ function merge(cache: PageCache, limits: PageLimits, parent: Page, index: number
       parent.copy(parent.keyAt(index), parent.valueAt(index)),
     );
   cache.editing(left).replaceItems(left.length, 0, right.items(0, right.length));
-  cache.delete(right);
+  cache.delete(right.number);
   parent.setChildWeight(index - 1, left.weight);
   parent.replaceItems(index, 1, NO_BYTES);
   return true;

@@ -7,7 +7,7 @@
  * Only keys have a prefix. The prefix decides most comparisons without a read of the overflow page.
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
-import { compareBytes } from "../../lib/bytes.ts";
+import { compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { FIELD_HEADER_BYTES, OVERFLOW_FLAG, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
@@ -19,6 +19,9 @@ const LENGTH_BYTES = 4;
 const REFERENCE_BYTES = NUMBER_BYTES + LENGTH_BYTES;
 
 export const EMPTY_FIELD: Uint8Array = new Uint8Array(FIELD_HEADER_BYTES);
+
+/** Selects items by their encoded form, so that a pass over many items need not copy them. */
+export type ItemTest = (pages: PageCache, leaf: Page, index: number) => boolean;
 
 export function encodeItem(pages: PageCache, key: Uint8Array, value: Uint8Array): Uint8Array {
   const item = new Uint8Array(keyFieldBytes(key) + valueFieldBytes(value));
@@ -73,16 +76,63 @@ export function releaseField(pages: PageCache, page: Page, at: number): void {
   if (page.isOverflow(at)) pages.deleteOverflow(overflowPageOf(page, at), overflowBytesOf(page, at));
 }
 
+/** Deletes the overflow pages of the items of a leaf from `from` up to `to`. */
+export function releaseItems(pages: PageCache, leaf: Page, from: number, to: number): void {
+  for (let index = from; index < to; index++) {
+    releaseField(pages, leaf, leaf.keyAt(index));
+    releaseField(pages, leaf, leaf.valueAt(index));
+  }
+}
+
 /** Compares the key of an item with `key`, as `compareBytes` does. */
 export function compareKey(pages: PageCache, page: Page, index: number, key: Uint8Array): number {
+  return compareField(pages, page, page.keyAt(index), 0, key);
+}
+
+/** Compares the field at the offset `at`, without its first `skip` bytes, with `other`. */
+export function compareField(
+  pages: PageCache,
+  page: Page,
+  at: number,
+  skip: number,
+  other: Uint8Array,
+): number {
   const { bytes } = page;
-  const at = page.keyAt(index);
-  const start = at + FIELD_HEADER_BYTES;
+  const start = at + FIELD_HEADER_BYTES + skip;
   const isOverflow = page.isOverflow(at);
-  const length = isOverflow ? KEY_PREFIX_BYTES : page.endOfField(at) - start;
-  const common = Math.min(length, key.length);
-  for (let i = 0; i < common; i++) if (bytes[start + i] !== key[i]) return bytes[start + i]! - key[i]!;
-  return isOverflow ? compareBytes(readField(pages, page, at), key) : length - key.length;
+  const length = page.endOfField(at) - start - (isOverflow ? REFERENCE_BYTES : 0);
+  const common = Math.min(length, other.length);
+  for (let i = 0; i < common; i++) if (bytes[start + i] !== other[i]) return bytes[start + i]! - other[i]!;
+  return isOverflow ? compareBytes(readField(pages, page, at, skip), other) : length - other.length;
+}
+
+/**
+ * Selects the items whose value, without its first `skip` bytes, equals `value`. An overflow page is read
+ * only if it has the right length.
+ */
+export function hasValue(value: Uint8Array, skip = 0): ItemTest {
+  const { length } = value;
+  // Similar values, such as ids with a common prefix, tend to differ at the same offset. So the offset of the
+  // last difference is compared first.
+  let telling = 0;
+  return (pages, leaf, index) => {
+    const at = leaf.valueAt(index);
+    if (leaf.isOverflow(at)) {
+      if (overflowBytesOf(leaf, at) - skip !== length) return false;
+      const stored = pages.peekOverflow(overflowPageOf(leaf, at));
+      return equalBytes(skip === 0 ? stored : stored.subarray(skip), value);
+    }
+    const { bytes } = leaf;
+    const start = at + FIELD_HEADER_BYTES + skip;
+    if (leaf.keyAt(index + 1) - start !== length) return false;
+    if (length > 0 && bytes[start + telling] !== value[telling]) return false;
+    for (let i = 0; i < length; i++) {
+      if (bytes[start + i] === value[i]) continue;
+      telling = i;
+      return false;
+    }
+    return true;
+  };
 }
 
 function keyFieldBytes({ length }: Uint8Array): number {

@@ -1,5 +1,6 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { BUFFER_BYTES, type PageBuffer } from "../buffer-pool.ts";
 import type { PageUsage } from "../collection-header.ts";
 import type { DecodedCollection } from "../decoded-collection.ts";
 import { transactionTooLarge } from "../errors.ts";
@@ -28,6 +29,9 @@ export class PageCache {
   #unsavedBytes = 0;
   /** Changed tree pages, new overflow pages, and `null` for deleted pages. */
   #dirty: Map<number, Page | Uint8Array | null> | undefined;
+  /** The buffer that `peek` reuses, and the page in that buffer if the page was edited. */
+  #peekBuffer: PageBuffer | undefined;
+  #editedPeek: Page | undefined;
 
   constructor(store: PageStore, shard: ShardId, decoded: DecodedCollection) {
     const { id, nextPage, treePages, overflowBytes } = decoded.header.usage;
@@ -50,11 +54,28 @@ export class PageCache {
       cached.isUsed = true;
       return cached;
     }
-    const stored = store.getPage(this.#shard, this.usage.id, number, decoded.missingRevision);
+    const stored = this.#read(number, decoded.missingRevision);
     const page = Page.load(store.buffers, number, stored);
     if (store.keptPages === undefined && decoded.pages?.size === this.cleanPagesMax) decoded.pages.clear();
     this.#remember(page);
     return page;
+  }
+
+  /**
+   * Like `load`, for a pass over many pages. A page that is not cached yet stays out of the caches, and is
+   * valid only until the next `peek`, unless it is passed to `editing`.
+   */
+  peek(number: number): Page {
+    const store = this.#store;
+    const decoded = this.#decoded;
+    const cached = this.#dirty?.get(number) ?? decoded.pages?.get(number);
+    if (cached instanceof Page) return cached;
+    const stored = this.#read(number, decoded.missingRevision);
+    if (stored.length >= BUFFER_BYTES) return Page.load(store.buffers, number, stored);
+    this.#editedPeek?.detach();
+    this.#editedPeek = undefined;
+    this.#peekBuffer ??= store.buffers.take(BUFFER_BYTES - 1);
+    return Page.load({ take: () => this.#peekBuffer! }, number, stored);
   }
 
   create(height: number, items: Uint8Array): Page {
@@ -70,20 +91,26 @@ export class PageCache {
   /** Must be called before a page is edited. */
   editing(page: Page): Page {
     this.#decoded.isEdited = true;
+    if (page.bytes === this.#peekBuffer?.bytes) this.#editedPeek = page;
     if (page.number !== ROOT) this.#changes.set(page.number, page);
     return page;
   }
 
-  delete(page: Page): void {
+  delete(number: number): void {
     this.usage.treePages--;
-    this.#free(page.number);
+    this.#free(number);
   }
 
   /** The result stays valid, and must not be modified. */
   loadOverflow(number: number): Uint8Array {
+    const bytes = this.peekOverflow(number);
+    return bytes === this.#dirty?.get(number) ? bytes : new Uint8Array(bytes);
+  }
+
+  /** Like `loadOverflow`, but the result is borrowed until the next read of any page. */
+  peekOverflow(number: number): Uint8Array {
     const cached = this.#dirty?.get(number);
-    if (!(cached instanceof Uint8Array))
-      return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number, this.#decoded.revision));
+    if (!(cached instanceof Uint8Array)) return this.#read(number, this.#decoded.revision);
     this.work.charge(cached.length);
     return cached;
   }
@@ -136,6 +163,11 @@ export class PageCache {
     return this.#dirty;
   }
 
+  /** See `PageStore.getPage`. */
+  #read(number: number, revision: number): Uint8Array {
+    return this.#store.getPage(this.#shard, this.usage.id, number, revision);
+  }
+
   #remember(page: Page): void {
     const decoded = this.#decoded;
     this.#store.keptPages?.add(page, decoded);
@@ -150,6 +182,7 @@ export class PageCache {
   }
 
   #free(number: number): void {
+    this.#decoded.isEdited = true;
     this.#decoded.pages?.delete(number);
     if (number >= this.#firstUnsaved) this.#changes.delete(number);
     else this.#changes.set(number, null);

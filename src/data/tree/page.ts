@@ -46,7 +46,7 @@ export class Page {
    * Item i occupies the bytes from `#offsets[i]` up to `#offsets[i + 1]`. Elements after the index `#length`
    * are unused.
    */
-  readonly #offsets: number[];
+  #offsets: number[];
   #length = 0;
   #editedBytes = 0;
 
@@ -102,6 +102,12 @@ export class Page {
     const bytes = this.#bytes;
     this.#bytes = NO_BYTES;
     return bytes === NO_BYTES ? undefined : { bytes, offsets: this.#offsets };
+  }
+
+  /** Moves the page to memory of its own, so that its present buffer can be reused. */
+  detach(): void {
+    this.#bytes = this.copy();
+    this.#offsets = this.#offsets.slice(0, this.#length + 1);
   }
 
   /** The page's buffer, not a copy. Valid until the next edit. */

@@ -9,8 +9,11 @@ import { DecodedCollection } from "../decoded-collection.ts";
 import type { PageStore } from "../transaction.ts";
 import { UNMETERED } from "../work-meter.ts";
 import { PAGE_LIMITS, type PageLimits } from "./balance.ts";
+import { hasValue } from "./fields.ts";
 import { NO_BYTES, Page, ROOT } from "./page.ts";
 import { PageCache } from "./page-cache.ts";
+import { referencesIn } from "./references.ts";
+import { spansOf } from "./spans.ts";
 import { Tree } from "./tree.ts";
 
 const SMALL: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 8 };
@@ -24,10 +27,17 @@ function storedTree(limits: PageLimits) {
     buffers: new BufferPool(),
     keptPages: undefined,
     newCollectionId: () => 1,
-    getPage: (_shard, _id, page) => pages.get(page)!,
-    putPage: (_shard, _id, page, value) => void pages.set(page, value),
+    getPage: (_shard, _id, page) => {
+      stored.reads++;
+      return pages.get(page)!;
+    },
+    putPage: (_shard, _id, page, value) => {
+      stored.writtenBytes += value.length;
+      pages.set(page, value);
+    },
     editPage: (_shard, _id, page, edits) => {
       for (const { offset, length, value: bytes } of edits) {
+        stored.writtenBytes += bytes.length;
         const old = pages.get(page)!;
         pages.set(page, Buffer.concat([old.subarray(0, offset), bytes, old.subarray(offset + length)]));
       }
@@ -41,6 +51,8 @@ function storedTree(limits: PageLimits) {
   let cache = cacheOf(emptyHeader("list"), first);
   const stored = {
     pages,
+    reads: 0,
+    writtenBytes: 0,
     get usage() {
       return cache.usage;
     },
@@ -113,6 +125,140 @@ test.each([
   stored.reopen();
   expect(stored.pages.size).toBe(0);
   expect(stored.usage).toMatchObject({ treePages: 0, overflowBytes: 0 });
+});
+
+/**
+ * Checks the saved tree: its weights and heights, that exactly its pages are stored, and the counts from
+ * which a size limit computes its size.
+ */
+function expectIntact({ tree, pages, usage }: ReturnType<typeof storedTree>): void {
+  const found = { numbers: [] as number[], treePages: 0, overflowBytes: 0 };
+  const visit = (page: Page): void => {
+    for (const { page: number, overflowBytes } of referencesIn(page.copy())) {
+      found.numbers.push(number);
+      if (overflowBytes === undefined) found.treePages++;
+      else found.overflowBytes += pages.get(number)!.length;
+    }
+    if (page.height === 0) return;
+    expect(page.valueAt(0) - page.keyAt(0)).toBe(2);
+    for (let index = 0; index < page.length; index++) {
+      const child = Page.load(new BufferPool(), 0, pages.get(page.childNumber(index))!);
+      expect([child.height, child.weight]).toEqual([page.height - 1, page.childWeight(index)]);
+      expect(child.length).toBeWithin(1, PAGE_LIMITS.items + 1);
+      visit(child);
+    }
+  };
+  visit(tree.root);
+  expect(tree.root.height === 0 || tree.root.length > 1).toBe(true);
+  expect(found.numbers.sort()).toEqual([...pages.keys()].sort());
+  expect(usage).toMatchObject({ treePages: found.treePages, overflowBytes: found.overflowBytes });
+}
+
+function resultOf<Result>(steps: Generator<void, Result>): Result {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+test.each([
+  ["sorted", "short", SMALL],
+  ["sorted", "long", SMALL],
+  ["sorted", "long", PAGE_LIMITS],
+  ["positional", "long", SMALL],
+  ["positional", "short", PAGE_LIMITS],
+])(
+  "searches and bulk removals in a %s tree of %s items equal those of an array (%j)",
+  (kind, length, limits) => {
+    const random = seededRandom(testSeed("tree.test.ts"));
+    const stored = storedTree(limits);
+    const text = (): string => (length === "long" ? randomText(random) : `${random.below(300)}`);
+    let model: string[][] = [];
+    for (let round = 0; round < 40; round++) {
+      const values = Array.from({ length: 1 + random.below(4) }, () => (random.below(9) === 0 ? "" : text()));
+      for (let i = random.below(600); i > 0; i--) {
+        const key = `${text()}:${round}:${i}`;
+        const value = values[random.below(values.length)]!;
+        const rank = kind === "sorted" ? stored.tree.rankOf(utf8(key)) : random.below(model.length + 1);
+        if (kind === "sorted") stored.tree.set(utf8(key), utf8(value));
+        else stored.tree.insertAt(rank, utf8(key), utf8(value));
+        model.splice(rank, 0, [key, value]);
+      }
+      if (random.below(2) === 0) stored.reopen();
+      const { tree } = stored;
+      const wanted = values[0]!;
+      const test = hasValue(utf8(wanted));
+
+      const isReverse = random.below(2) === 0;
+      const [countMax, lengthMax] = [1 + random.below(300), 1 + random.below(2 * model.length + 1)];
+      const order = isReverse ? [...model.keys()].reverse() : [...model.keys()];
+      const matches = order.slice(0, lengthMax).filter((rank) => model[rank]![1] === wanted);
+      expect(resultOf(tree.find({ test, isReverse, countMax, lengthMax }))).toEqual(
+        matches.slice(0, countMax),
+      );
+
+      // Runs of removed and of kept items, from single items to the whole tree.
+      const runs = [1, 2].map(() => [1, 10, 100, 100_000][random.below(4)]!);
+      let side = random.below(2);
+      const ranks = [...model.keys()].filter(() => {
+        if (random.below(runs[side]!) === 0) side = 1 - side;
+        return side === 0;
+      });
+      const isTested = random.below(2) === 0;
+      const removed = new Set(ranks.filter((rank) => !isTested || model[rank]![1] === wanted));
+      expect(tree.removeSpans(spansOf(ranks), isTested ? test : undefined)).toBe(removed.size);
+      model = model.filter((_, rank) => !removed.has(rank));
+      expect(itemsOf(tree)).toEqual(model);
+      stored.reopen();
+      expectIntact(stored);
+      expect(itemsOf(stored.tree)).toEqual(model);
+      if (kind === "sorted")
+        expect(model.map(([key]) => stored.tree.rankOf(utf8(key!)))).toEqual([...model.keys()]);
+    }
+    stored.tree.removeSpans([0, model.length]);
+    stored.reopen();
+    expectIntact(stored);
+    expect(stored.pages.size).toBe(0);
+  },
+);
+
+/** A saved list whose element at each rank is `valueAt(rank)`. */
+function storedList(length: number, valueAt: (rank: number) => Uint8Array): ReturnType<typeof storedTree> {
+  const stored = storedTree(PAGE_LIMITS);
+  for (let rank = 0; rank < length; rank++) {
+    stored.tree.insertAt(rank, NO_BYTES, valueAt(rank));
+    if (rank % 5000 === 0) stored.reopen();
+  }
+  stored.reopen();
+  return Object.assign(stored, { reads: 0, writtenBytes: 0 });
+}
+
+test("removing a range reads only the inner pages and the leaves at its ends", () => {
+  const stored = storedList(10_000, () => new Uint8Array(96));
+  stored.tree.removeRange(10, 9990);
+  expect(stored.reads).toBeLessThan(20);
+});
+
+test("a search does not read long values of another length", () => {
+  const stored = storedList(2000, () => new Uint8Array(900));
+  const search = { test: hasValue(new Uint8Array(901)), isReverse: false, countMax: 1, lengthMax: 2000 };
+  expect(resultOf(stored.tree.find(search))).toEqual([]);
+  expect(stored.reads).toBe(stored.usage.treePages);
+});
+
+test("a bulk removal merges sparse pages, but no more than fit into a log record", () => {
+  const removed = new Uint8Array(500);
+  const kept = removed.with(0, 1);
+  const thinned = (length: number): ReturnType<typeof storedTree> => {
+    const stored = storedList(length, (rank) => (rank % 4 === 0 ? kept : removed));
+    stored.tree.removeSpans([0, length], hasValue(removed));
+    stored.reopen();
+    return stored;
+  };
+  // Each of the 1,000 leaves keeps one element.
+  expect(thinned(4000).usage.treePages).toBeLessThan(550);
+  // Merging all leaves would move 7.5 MB.
+  expect(thinned(120_000).writtenBytes).toBeLessThan(5_000_000);
 });
 
 test("returned bytes stay valid when their page changes", () => {

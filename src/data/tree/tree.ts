@@ -12,10 +12,13 @@
  */
 import { mergeUnderfull, PAGE_LIMITS, type PageLimits, splitOverfull } from "./balance.ts";
 import { Cursor } from "./cursor.ts";
-import { encodeItem, encodeValue, releaseField } from "./fields.ts";
+import { encodeItem, encodeValue, type ItemTest, releaseField, releaseItems } from "./fields.ts";
 import { NO_BYTES, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 import { Path } from "./path.ts";
+import { removeItems } from "./removal.ts";
+import { findItems, type Search } from "./search.ts";
+import type { Spans } from "./spans.ts";
 
 export class Tree {
   readonly #cache: PageCache;
@@ -87,6 +90,11 @@ export class Tree {
     return new Cursor(this.#toRank(isReverse ? to - 1 : from), to - from, isReverse ? -1 : 1);
   }
 
+  /** See `findItems`. */
+  find(search: Search): Generator<void, number[]> {
+    return findItems(this.#cache, this.#root, search);
+  }
+
   insertAt(rank: number, key: Uint8Array, value: Uint8Array): void {
     this.#insert(this.#toRank(rank), key, value);
   }
@@ -95,14 +103,19 @@ export class Tree {
     this.#setValue(this.#toRank(rank), value);
   }
 
-  /** Removes the items with ranks in [from, to), one leaf at a time. */
+  /** Removes the items with ranks in [from, to). */
   removeRange(from: number, to: number): void {
-    for (let left = to - from; left > 0; ) {
-      const path = this.#toRank(from);
-      const count = Math.min(left, path.leaf.length - path.index);
-      this.#remove(path, count);
-      left -= count;
-    }
+    if (from >= to) return;
+    const path = this.#toRank(from);
+    if (to - from <= path.leaf.length - path.index) this.#remove(path, to - from);
+    else this.removeSpans([from, to]);
+  }
+
+  /** Removes the items in `spans`, or only those among them that pass `test`. Returns their number. */
+  removeSpans(spans: Spans, test?: ItemTest): number {
+    const { size } = this;
+    this.#root = removeItems(this.#cache, this.#limits, this.#root, spans, test);
+    return size - this.size;
   }
 
   #toKey(key: Uint8Array): Path {
@@ -133,10 +146,7 @@ export class Tree {
   #remove(path: Path, count: number): void {
     const cache = this.#cache;
     const { leaf, index } = path;
-    for (let i = index; i < index + count; i++) {
-      releaseField(cache, leaf, leaf.keyAt(i));
-      releaseField(cache, leaf, leaf.valueAt(i));
-    }
+    releaseItems(cache, leaf, index, index + count);
     cache.editing(leaf).replaceItems(index, count, NO_BYTES);
     this.#addWeight(path, -count);
     this.#root = mergeUnderfull(cache, this.#limits, path);

@@ -1,4 +1,5 @@
 /** What the commands of several collection types share. */
+import { TransactionAborted } from "../../data/errors.ts";
 import type { ScanRange } from "../../data/hashed-keys.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import type { Work } from "../../data/work-meter.ts";
@@ -6,11 +7,17 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { globMatches } from "../../lib/glob.ts";
 import type { Random } from "../../lib/prng.ts";
 import { type Arguments, integer, optionName, parseCount } from "../arguments.ts";
-import type { CommandCategory, CommandRow, Resumable } from "../command.ts";
+import type { CommandCategory, CommandRow, Execute, Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import type { Reply } from "../reply.ts";
 
-export type CollectionRow = Omit<CommandRow, "group">;
+export interface CollectionRow extends Omit<CommandRow, "group"> {
+  /** For a write whose work grows with its collection: the sentence that is added to the error at a limit. */
+  readonly howToDivide?: string;
+}
+
+export const LOWER_COUNT = "Repeat the command with a count of at most 10000";
+export const STORE_IN_PARTS = "Read the members without storing them, and add them in batches of 10000";
 
 export const NOT_POSITIVE = "ERR value is out of range, must be positive";
 export const NOVALUES_NEEDS_HSCAN = "ERR NOVALUES option can only be used in HSCAN";
@@ -26,8 +33,9 @@ export function collectionCommands(
   category: CommandCategory,
   rows: readonly CollectionRow[],
 ): readonly CommandRow[] {
-  return rows.map((row) => ({
+  return rows.map(({ howToDivide, ...row }) => ({
     ...row,
+    ...(howToDivide !== undefined && { execute: advising(row.execute!, howToDivide) }),
     group,
     feature: row.feature ?? "collections",
     categories: [
@@ -36,6 +44,20 @@ export function collectionCommands(
       ...(row.categories ?? []),
     ],
   }));
+}
+
+/** Adds `advice` to the error if the write `execute` exceeds a limit on its size or work. */
+function advising(execute: Execute, advice: string): Execute {
+  return (transaction, args, reply, environment) => {
+    try {
+      const steps = execute(transaction, args, reply, environment);
+      // A write never pauses. Its steps run here, so that an error between two steps gets the advice too.
+      if (typeof steps === "object") while (!steps.next().done) transaction.work.charge();
+    } catch (error) {
+      const isLimit = error instanceof TransactionAborted && error.response.error === "TOO_LARGE";
+      throw isLimit ? new TransactionAborted("TOO_LARGE", `${error.message}. ${advice}`) : error;
+    }
+  };
 }
 
 /** Calls `write` for each item of a cursor. */
@@ -120,8 +142,8 @@ export interface Scannable {
 }
 
 /**
- * Executes `key cursor [MATCH pattern] [COUNT count] [NOVALUES]`. `valueAt` returns what follows each field
- * in the reply.
+ * Executes `key cursor [MATCH pattern] [COUNT count] [NOVALUES | NOSCORES]`. `valueAt` returns what follows
+ * each field in the reply.
  */
 export function* scanCollection(
   work: Work,
@@ -173,6 +195,10 @@ function parseScanOptions(args: Arguments): ScanOptions {
     const option = optionName(args[i]!);
     if (option === "NOVALUES") {
       if (optionName(args[0]!) !== "HSCAN") throw new CommandError(NOVALUES_NEEDS_HSCAN);
+      omitsValues = true;
+      continue;
+    }
+    if (option === "NOSCORES" && optionName(args[0]!) === "ZSCAN") {
       omitsValues = true;
       continue;
     }

@@ -20,6 +20,7 @@ import {
   type CollectionRow,
   collectionCommands,
   integerFrom,
+  LOWER_COUNT,
   NOT_POSITIVE,
   parseMultiPop,
   writeEach,
@@ -44,6 +45,7 @@ export const LIST_POP_COMMANDS = collectionCommands("list", "list", [
     summary: "Pops elements of the first list that exists.",
     syntax: "numkeys:integer key ... (LEFT | RIGHT) [COUNT count:integer]",
     execute: multiPop(false),
+    howToDivide: LOWER_COUNT,
   },
   {
     name: "blmpop",
@@ -53,6 +55,7 @@ export const LIST_POP_COMMANDS = collectionCommands("list", "list", [
     summary: "Like LMPOP, but waits for an element.",
     syntax: "timeout:double numkeys:integer key ... (LEFT | RIGHT) [COUNT count:integer]",
     execute: multiPop(true),
+    howToDivide: LOWER_COUNT,
   },
   {
     name: "lmove",
@@ -112,6 +115,7 @@ function pop(name: string, end: ListEnd, summary: string): CollectionRow {
     keys: [keyAt(1, ...TAKE)],
     summary,
     syntax: "key [count:integer]",
+    howToDivide: LOWER_COUNT,
     execute: (transaction, args, reply) => {
       if (args.length > 3) throw new CommandError(wrongArity(name));
       const count = args.length === 2 ? undefined : integerFrom(0, args[2]!, NOT_POSITIVE);

@@ -11,7 +11,8 @@ import {
   removeElements,
 } from "../../data/list.ts";
 import type { Transaction } from "../../data/transaction.ts";
-import { equalBytes } from "../../lib/bytes.ts";
+import { hasValue } from "../../data/tree/fields.ts";
+import { spansOf } from "../../data/tree/spans.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { Resumable } from "../command.ts";
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from "../errors.ts";
@@ -99,6 +100,7 @@ export const LIST_COMMANDS = collectionCommands("list", "list", [
     summary: "Keeps only the elements of a list from start to stop, which is included.",
     syntax: "key start:integer stop:integer",
     execute: trim,
+    howToDivide: "Trim in steps that remove at most 100000 elements each",
   },
   {
     name: "linsert",
@@ -108,6 +110,7 @@ export const LIST_COMMANDS = collectionCommands("list", "list", [
     summary: "Inserts an element next to the first one that equals the pivot.",
     syntax: "key (BEFORE | AFTER) pivot element",
     execute: insert,
+    howToDivide: "The search begins at the head; keep a list of this length in several keys",
   },
   {
     name: "lrem",
@@ -117,6 +120,8 @@ export const LIST_COMMANDS = collectionCommands("list", "list", [
     summary: "Removes equal elements from a list: all, the first count, or the last -count.",
     syntax: "key count:integer element",
     execute: remove,
+    howToDivide:
+      "Use a count of at most 10000, and a negative one if the element is nearer to the tail. LPOS searches without a limit",
   },
   {
     name: "lpos",
@@ -156,21 +161,14 @@ function rankOf({ tree: { size } }: Collection, argument: Uint8Array): number | 
 }
 
 /** The ranks of up to `countMax` equal elements among the first or last `lengthMax`. */
-function* search(
+function search(
   { tree }: Collection,
   element: Uint8Array,
   isReverse: boolean,
   countMax: number,
   lengthMax = Number.POSITIVE_INFINITY,
 ): Generator<void, number[]> {
-  const { size } = tree;
-  const ranks: number[] = [];
-  const cursor = tree.range(0, size, isReverse);
-  for (let i = 0; i < lengthMax && ranks.length < countMax && cursor.next(); i++) {
-    if (equalBytes(cursor.value(), element)) ranks.push(isReverse ? size - 1 - i : i);
-    yield;
-  }
-  return ranks;
+  return tree.find({ test: hasValue(element), isReverse, countMax, lengthMax });
 }
 
 function trim(transaction: Transaction, args: Arguments, reply: Reply): void {
@@ -180,6 +178,7 @@ function trim(transaction: Transaction, args: Arguments, reply: Reply): void {
     const { size } = list.tree;
     const { from, to } = rankRange(start, stop, size);
     if (to - from === size) transaction.notify(args[1]!, "ltrim");
+    else if (from === to) list.discard("ltrim");
     else {
       removeElements(list, "right", size - to);
       removeElements(list, "left", from);
@@ -205,10 +204,16 @@ function* remove(transaction: Transaction, args: Arguments, reply: Reply): Resum
   const count = integer(args[2]!);
   const list = openList(transaction, args[1]!);
   if (list === undefined) return reply.integer(0);
-  const ranks = yield* search(list, args[3]!, count < 0, Math.abs(count) || Number.POSITIVE_INFINITY);
-  for (const rank of count < 0 ? ranks : ranks.reverse()) yield list.tree.removeRange(rank, rank + 1);
-  if (ranks.length > 0) list.save("lrem");
-  reply.integer(ranks.length);
+  const { tree } = list;
+  let removed: number;
+  if (count === 0) removed = tree.removeSpans([0, tree.size], hasValue(args[3]!));
+  else {
+    const ranks = yield* search(list, args[3]!, count < 0, Math.abs(count));
+    removed = ranks.length;
+    if (removed > 0) tree.removeSpans(spansOf(count < 0 ? ranks.reverse() : ranks));
+  }
+  if (removed > 0) list.save("lrem");
+  reply.integer(removed);
 }
 
 function* findPositions(transaction: Transaction, args: Arguments, reply: Reply): Resumable {

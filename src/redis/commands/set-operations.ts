@@ -17,7 +17,7 @@ import type { Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysCountedAt, keysFrom } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
-import { type CollectionRow, collectionCommands, integerFrom } from "./collection-parts.ts";
+import { type CollectionRow, collectionCommands, integerFrom, STORE_IN_PARTS } from "./collection-parts.ts";
 
 /** A reply begins with its length. A longer result is computed twice instead of being kept in memory. */
 const KEPT_BYTES_MAX = 1024 * 1024;
@@ -88,6 +88,7 @@ function operation(name: string, combine: SetOperation, result: string): Collect
       flags: ["write", "denyoom"],
       keys: [keyAt(1, name === "sinter" ? "RW" : "OW", "update"), keysFrom(2, 1, "RO", "access")],
       alsoReads: true,
+      howToDivide: STORE_IN_PARTS,
       summary: `Stores ${result}, and returns their number.`,
       syntax: "destination:key key ...",
       execute: function* (transaction, args, reply) {

@@ -1,7 +1,11 @@
 /** The commands of sets, except those that combine several (`set-operations.ts`). */
+import type { FieldMap } from "../../data/field-map.ts";
 import { addMember, createSet, openSet } from "../../data/set.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import { spansOf } from "../../data/tree/spans.ts";
+import { HELD_ITEM_BYTES } from "../../data/work-meter.ts";
 import { equalBytes } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
 import type { Arguments } from "../arguments.ts";
 import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
@@ -11,6 +15,7 @@ import { type Reply, writeValue } from "../reply.ts";
 import {
   collectionCommands,
   integerFrom,
+  LOWER_COUNT,
   NOT_POSITIVE,
   parsePickCount,
   pickedCount,
@@ -21,6 +26,8 @@ import {
 import { deleteFields } from "./hashes.ts";
 
 const READ = [keyAt(1, "RO", "access")];
+/** SPOP removes up to this many members one by one, and more in one pass over the set. */
+const SINGLE_POPS_MAX = 32;
 const RANDOM = ["nondeterministic_output"];
 
 export const SET_COMMANDS = collectionCommands("set", "set", [
@@ -122,6 +129,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     summary: "Removes and returns random members of a set.",
     syntax: "key [count:integer]",
     execute: pop,
+    howToDivide: LOWER_COUNT,
   },
   {
     name: "srandmember",
@@ -170,14 +178,42 @@ function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }:
   if (args.length > 3) throw new CommandError(SYNTAX_ERROR);
   const count = args.length === 2 ? undefined : integerFrom(0, args[2]!, NOT_POSITIVE);
   const set = openSet(transaction, args[1]!);
-  const size = set?.size ?? 0;
-  const popped = Math.min(count ?? 1, size);
+  const popped = Math.min(count ?? 1, set?.size ?? 0);
   if (count !== undefined) reply.setHeader(popped);
   else if (set === undefined) reply.nullBulk();
-  for (let left = size; left > size - popped; left--) {
-    const rank = popped === size ? 0 : node.random.below(left);
-    reply.bulk(set!.fieldAt(rank));
-    yield set!.deleteAt(rank);
+  if (set === undefined || popped === 0) return;
+  if (popped === set.size) {
+    const cursor = set.range();
+    yield* writeEach(cursor, () => reply.bulk(set.fieldOf(cursor)));
+    return set.collection.discard("spop");
   }
-  if (popped > 0) set!.collection.save("spop");
+  if (popped > SINGLE_POPS_MAX) yield* popMany(set, popped, node.random, reply);
+  else {
+    for (let left = popped; left > 0; left--) {
+      const rank = node.random.below(set.size);
+      reply.bulk(set.fieldAt(rank));
+      yield set.deleteAt(rank);
+    }
+  }
+  set.collection.save("spop");
+}
+
+/** Removes the members in one pass over the set, and shuffles them for the reply. */
+function* popMany(set: FieldMap, count: number, random: Random, reply: Reply): Resumable {
+  const { work } = set.collection;
+  work.hold(count * HELD_ITEM_BYTES);
+  const ranks = new Float64Array(count);
+  let picked = 0;
+  for (const rank of pickRanks(random, count, set.size)) {
+    ranks[picked++] = rank;
+    yield;
+  }
+  const members: Uint8Array[] = [];
+  set.takeFields(spansOf(ranks.sort()), (member) => {
+    work.hold(member.length);
+    const place = random.below(members.length + 1);
+    members.push(members[place] ?? member);
+    members[place] = member;
+  });
+  for (const member of members) yield reply.bulk(member);
 }

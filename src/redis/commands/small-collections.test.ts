@@ -63,6 +63,16 @@ test("a long value makes HSCAN honor COUNT, and leaves the order of the fields",
   expect(stringsOf(await client.call("HKEYS", "h"))).toEqual(numbers(30));
 });
 
+test("ZSCAN with NOSCORES returns only members, and the other scans refuse the option", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("ZADD", "z", "1", "a1", "2", "b1", "3", "a2");
+  await client.call("HSET", "h", "a", "x");
+  expect(await client.call("ZSCAN", "z", "0", "noscores", "MATCH", "a*")).toBe(
+    "*2\r\n$1\r\n0\r\n*2\r\n$2\r\na1\r\n$2\r\na2",
+  );
+  expect(await client.call("HSCAN", "h", "0", "NOSCORES")).toBe("-ERR syntax error");
+});
+
 test("HSCAN with NOVALUES returns only fields, and the other scans refuse the option", async () => {
   using client = await RespClient.connect((await start()).port);
   await client.call("HSET", "h", "a1", "x", "b1", "y", "a2", "z");

@@ -18,7 +18,7 @@ import { Heap } from "../../lib/heap.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysCountedAt } from "../key-specs.ts";
-import { type CollectionRow, collectionCommands, integerFrom } from "./collection-parts.ts";
+import { type CollectionRow, collectionCommands, integerFrom, STORE_IN_PARTS } from "./collection-parts.ts";
 import { layoutOf, writeEntries } from "./sorted-set-replies.ts";
 import { double } from "./sorted-sets.ts";
 
@@ -100,6 +100,7 @@ function operation(
       flags: ["write", "denyoom", "movablekeys"],
       keys: [keyAt(1, "OW", "update"), keysCountedAt(2, "RO", "access")],
       alsoReads: true,
+      howToDivide: STORE_IN_PARTS,
       featureFor: (args) => featureOfOptions(args, 2),
       summary: `Stores ${result}, and returns their number.`,
       syntax: `destination:key ${syntax}`,

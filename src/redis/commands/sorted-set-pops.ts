@@ -9,6 +9,7 @@ import {
   type CollectionRow,
   collectionCommands,
   integerFrom,
+  LOWER_COUNT,
   NOT_POSITIVE,
   parseMultiPop,
 } from "./collection-parts.ts";
@@ -31,6 +32,7 @@ export const SORTED_SET_POP_COMMANDS = collectionCommands("sorted-set", "sorteds
     summary: "Pops members of the first sorted set that exists.",
     syntax: "numkeys:integer key ... (MIN | MAX) [COUNT count:integer]",
     execute: multiPop(false),
+    howToDivide: LOWER_COUNT,
   },
   {
     name: "bzmpop",
@@ -40,6 +42,7 @@ export const SORTED_SET_POP_COMMANDS = collectionCommands("sorted-set", "sorteds
     summary: "Like ZMPOP, but waits for a member.",
     syntax: "timeout:double numkeys:integer key ... (MIN | MAX) [COUNT count:integer]",
     execute: multiPop(true),
+    howToDivide: LOWER_COUNT,
   },
 ]);
 
@@ -51,6 +54,7 @@ function pop(end: End, summary: string): CollectionRow {
     keys: [keyAt(1, ...TAKE)],
     summary,
     syntax: "key [count:integer]",
+    howToDivide: LOWER_COUNT,
     execute: (transaction, args, reply) => {
       if (args.length > 3) throw new CommandError(SYNTAX_ERROR);
       const hasCount = args.length === 3;
@@ -107,6 +111,6 @@ function* popSeveral(
   const count = Math.min(countMax, set.size);
   const from = end === "min" ? 0 : set.size - count;
   yield* writeEntries(reply, count, set.entries(from, from + count, end === "max"), layout);
-  yield* set.removeRange({ from, to: from + count });
+  set.removeRange({ from, to: from + count });
   set.collection.save(`zpop${end}`);
 }

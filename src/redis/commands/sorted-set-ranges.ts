@@ -4,7 +4,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
-import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
+import { type CollectionRow, collectionCommands, STORE_IN_PARTS } from "./collection-parts.ts";
 import { parseRange, type RangeKind } from "./sorted-set-bounds.ts";
 import { layoutOf, writeEntries } from "./sorted-set-replies.ts";
 
@@ -69,6 +69,7 @@ export const SORTED_SET_RANGE_COMMANDS = collectionCommands("sorted-set", "sorte
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "OW", "update"), keyAt(2, "RO", "access")],
     alsoReads: true,
+    howToDivide: STORE_IN_PARTS,
     summary: "Stores a range of a sorted set, and returns the number of its members.",
     syntax: `destination:key source:key min max [BYSCORE | BYLEX] [REV] ${LIMIT}`,
     execute: function* (transaction, args, reply) {
@@ -125,16 +126,21 @@ function removal(kind: RangeKind, summary: string, syntax: string): CollectionRo
     arity: 4,
     flags: ["write"],
     keys: [keyAt(1, "RW", "delete")],
+    howToDivide: "Remove the members with ZREMRANGEBYRANK, at most 10000 at a time",
     summary,
     syntax,
-    execute: function* (transaction, args, reply) {
+    execute: (transaction, args, reply) => {
       const ranksIn = parseRange(kind, args[2]!, args[3]!);
       const set = openSortedSet(transaction, args[1]!);
       if (set === undefined) return reply.integer(0);
       const ranks = ranksIn(set);
-      yield* set.removeRange(ranks);
-      if (ranks.to > ranks.from) set.collection.save(name);
-      reply.integer(ranks.to - ranks.from);
+      const count = ranks.to - ranks.from;
+      if (count === set.size) set.collection.discard(name);
+      else if (count > 0) {
+        set.removeRange(ranks);
+        set.collection.save(name);
+      }
+      reply.integer(count);
     },
   };
 }

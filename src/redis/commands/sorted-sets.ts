@@ -117,7 +117,7 @@ export const SORTED_SET_COMMANDS = collectionCommands("sorted-set", "sortedset",
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns the members and scores of a sorted set in steps.",
-    syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
+    syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOSCORES]",
     execute: (transaction, args, reply) =>
       scanCollection(
         transaction.work,

@@ -10,6 +10,8 @@ import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
 import { CONSUMER_CREATED, counter, exactId, groupIn, idOrExtreme, isSymbol } from "./stream-parts.ts";
 
+const ACKNOWLEDGE_FIRST = "First list the pending entries with XPENDING, and XACK them 10000 at a time";
+
 const SUBCOMMANDS = collectionCommands("stream", "stream", [
   {
     name: "create",
@@ -45,6 +47,7 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(2, "RW", "delete")],
     summary: "Deletes a consumer group with its consumers and pending entries.",
     syntax: "key group",
+    howToDivide: ACKNOWLEDGE_FIRST,
     execute: (transaction, args, reply) => {
       const group = Group.open(namedStream(transaction, args), args[3]!);
       group?.destroy();
@@ -73,6 +76,7 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(2, "RW", "delete")],
     summary: "Deletes a consumer and its pending entries, and returns their number.",
+    howToDivide: ACKNOWLEDGE_FIRST,
     syntax: "key group consumer",
     execute: (transaction, args, reply) => {
       const group = namedGroup(transaction, args);

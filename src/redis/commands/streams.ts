@@ -24,6 +24,8 @@ import { parseTrimming, trim } from "./stream-trimming.ts";
 
 const TRIMMING = "(MAXLEN | MINID) [= | ~] threshold [LIMIT count:integer]";
 
+const TRIM_IN_STEPS = "To trim in steps, repeat XTRIM with ~ and LIMIT 10000";
+
 export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
   {
     name: "xadd",
@@ -32,6 +34,7 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "update")],
     tips: NONDETERMINISTIC,
     featureFor: (args) => parseTrimming(args, true).policy && "redis8",
+    howToDivide: TRIM_IN_STEPS,
     summary: "Appends an entry to a stream, and returns its id.",
     syntax: `key [NOMKSTREAM] ${POLICY_SYNTAX} [${TRIMMING}] (* | id) (field value) ...`,
     execute: add,
@@ -43,6 +46,7 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "delete")],
     tips: NONDETERMINISTIC,
     featureFor: (args) => parseTrimming(args, false).policy && "redis8",
+    howToDivide: TRIM_IN_STEPS,
     summary: "Removes the oldest entries of a stream, and returns their number.",
     syntax: `key (${TRIMMING}) ${POLICY_SYNTAX}`,
     execute: (transaction, args, reply) => {

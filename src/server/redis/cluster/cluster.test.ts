@@ -443,9 +443,9 @@ function optionsOf(docs: unknown): string[] {
   return words.filter((word) => !isNewer(word)).sort();
 }
 
-/** Options that Redis added after 7.2. */
+/** Options that Redis or Valkey added after 7.2. */
 const NEWER_OPTIONS: readonly unknown[] =
-  "NOVALUES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON".split(" ");
+  "NOVALUES NOSCORES IFEQ IFNE IFDEQ IFDNE DIFF DIFF1 ANDOR ONE KEEPREF DELREF ACKED BYPOLYGON".split(" ");
 
 /**
  * The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options.
