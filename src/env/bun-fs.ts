@@ -7,7 +7,7 @@ import { LinuxCachedReads } from "./cached-reads.ts";
 import { type CachedReads, FileError, type FileHandle, type FileSystem } from "./env.ts";
 import { attempt, fileError, refuseOtherNames } from "./file-errors.ts";
 import { lockFile, lockHolder } from "./file-lock.ts";
-import { readNoWait } from "./system-calls.ts";
+import { pageCacheCalls } from "./system-calls.ts";
 
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
@@ -86,9 +86,9 @@ class BunFileHandle implements FileHandle {
   }
 
   get cached(): CachedReads | undefined {
-    const read = this.#open ? readNoWait() : undefined;
-    if (read === undefined) return undefined;
-    this.#cached ??= new LinuxCachedReads(this.#fd, read);
+    const calls = this.#open ? pageCacheCalls() : undefined;
+    if (calls === undefined) return undefined;
+    this.#cached ??= new LinuxCachedReads(this.#fd, calls);
     return this.#cached.isSupported ? this.#cached : undefined;
   }
 

@@ -1,6 +1,8 @@
+import { dlopen, ptr } from "bun:ffi";
 import { afterAll, expect, test } from "bun:test";
-import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, fsyncSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { eventually } from "../../test/support/eventually.ts";
 import { bunFileSystem } from "./bun-fs.ts";
 import { LinuxCachedReads } from "./cached-reads.ts";
 
@@ -24,12 +26,37 @@ test("a file returns its fetched bytes without waiting, or shows that its system
   expect(file.cached).toBeUndefined();
 });
 
+test.if(process.platform === "linux")("the kernel loads a range whose fetch was started", async () => {
+  const POSIX_FADV_DONTNEED = 4;
+  const position = 512 * 1024;
+  const { mincore, posix_fadvise } = dlopen("libc.so.6", {
+    mincore: { args: ["ptr", "u64", "ptr"], returns: "i32" },
+    posix_fadvise: { args: ["i32", "i64", "i64", "i32"], returns: "i32" },
+  }).symbols;
+  const cold = `${directory}/cold`;
+  const descriptor = openSync(cold, "w");
+  writeFileSync(descriptor, new Uint8Array(2 * position));
+  fsyncSync(descriptor);
+  posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED);
+  closeSync(descriptor);
+  const file = bunFileSystem().open(cold, "read");
+  file.cached!.start(100, position);
+  // Unlike a read, `mincore` never starts a fetch itself.
+  const mapped = Bun.mmap(cold);
+  const pages = new Uint8Array(1);
+  await eventually("the page is loaded", 20_000, () => {
+    expect(mincore(ptr(mapped, position), 1, pages)).toBe(0);
+    return (pages[0]! & 1) === 1;
+  });
+  file.close();
+});
+
 test.each([
   ["reports an error", -1],
   ["misses even after a fetch", 0],
 ])("a file system that %s counts as unsupported", async (_name, result) => {
   const descriptor = openSync(path, "r");
-  const reads = new LinuxCachedReads(descriptor, () => result);
+  const reads = new LinuxCachedReads(descriptor, { readNoWait: () => result, willNeed() {} });
   for (let i = 0; i < 8; i++) expect(await reads.fetch(100, 0)).toBe(true);
   closeSync(descriptor);
   expect(reads.isSupported).toBe(false);

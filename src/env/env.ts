@@ -137,10 +137,12 @@ export interface FileLock {
 /** Reads of a file that never block the thread on the disk. */
 export interface CachedReads {
   /**
-   * Reads all `length` bytes if they are in the page cache. Otherwise returns `false`, and the operating
-   * system starts to load them.
+   * Reads all `length` bytes if they are in the page cache. Otherwise returns `false`. Some kernels then
+   * start to load the bytes, and others do not.
    */
   read(target: Uint8Array, length: number, position: number): boolean;
+  /** Starts to load the bytes into the page cache. Blocks only while the device's queue is full. */
+  start(length: number, position: number): void;
   /**
    * Loads the bytes into the page cache. Resolves with `false` if they cannot all be read. Only one `fetch`
    * may be in progress at a time.

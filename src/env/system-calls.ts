@@ -59,17 +59,20 @@ export const lockBytes: () => LockBytes | undefined = binding(LINUX_LIBRARIES, (
   };
 });
 
-/**
- * Reads what the page cache has, and starts to fetch the rest. Returns the number of bytes; -1: the file has
- * no such reads.
- */
-export type ReadNoWait = (descriptor: number, target: Uint8Array, length: number, position: number) => number;
+export interface PageCacheCalls {
+  /** Reads what the page cache has. Returns the number of bytes, or -1 if the file has no such reads. */
+  readNoWait(descriptor: number, target: Uint8Array, length: number, position: number): number;
+  /** Makes the kernel start to load the bytes into the page cache. */
+  willNeed(descriptor: number, length: number, position: number): void;
+}
 
 const RWF_NOWAIT = 8;
+const POSIX_FADV_WILLNEED = 3;
 
 /** `undefined` where the C library has no `preadv2`, or can't be called. */
-export const readNoWait: () => ReadNoWait | undefined = binding(LINUX_LIBRARIES, (name): ReadNoWait => {
-  const { preadv2, __errno_location } = dlopen(name, {
+export const pageCacheCalls: () => PageCacheCalls | undefined = binding(LINUX_LIBRARIES, (name) => {
+  const { preadv2, posix_fadvise, __errno_location } = dlopen(name, {
+    posix_fadvise: { args: ["i32", "i64", "i64", "i32"], returns: "i32" },
     preadv2: { args: ["i32", "ptr", "i32", "i64", "i32"], returns: "i32" },
     __errno_location: { args: [], returns: "ptr" },
   }).symbols;
@@ -78,7 +81,7 @@ export const readNoWait: () => ReadNoWait | undefined = binding(LINUX_LIBRARIES,
   const unsupported = [EOPNOTSUPP, ENOSYS, EINVAL, EPERM];
   // A `struct iovec` of a little-endian 64-bit system, in halves of its two fields.
   const vector = new Uint32Array(new ArrayBuffer(16));
-  return (descriptor, target, length, position) => {
+  const readNoWait: PageCacheCalls["readNoWait"] = (descriptor, target, length, position) => {
     if (length > target.length) throw new RangeError("the target of a read is too short");
     const address = ptr(target);
     vector[0] = address >>> 0;
@@ -89,6 +92,11 @@ export const readNoWait: () => ReadNoWait | undefined = binding(LINUX_LIBRARIES,
     // Any other error counts as a miss. The read that waits will report a failing disk.
     return unsupported.includes(read.i32(errno, 0)) ? -1 : 0;
   };
+  const willNeed: PageCacheCalls["willNeed"] = (descriptor, length, position) => {
+    // If the advice fails, the read that waits loads the bytes.
+    posix_fadvise(descriptor, position, length, POSIX_FADV_WILLNEED);
+  };
+  return { readNoWait, willNeed };
 });
 
 const POLLOUT = 4;

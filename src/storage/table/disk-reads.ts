@@ -1,8 +1,8 @@
 /**
  * Reads of tables that do not block the event loop. `docs/internals/decisions/large-data.md` has the reasons.
  *
- * A non-blocking read fails if it misses the page cache, but it makes the kernel start to fetch the bytes. In
- * this way, many fetches can be in flight without a thread for each. The kernel does not report when a fetch
+ * A non-blocking read fails if it misses the page cache. The kernel is then told to fetch the bytes. In this
+ * way, many fetches can be in flight without a thread for each. The kernel does not report when a fetch
  * ends. So one asynchronous read waits for the oldest fetch, and then the other fetches are probed with
  * non-blocking reads. This takes only one thread of Bun's pool, and leaves the rest for syncs.
  *
@@ -28,6 +28,14 @@ export const NOT_IN_MEMORY: unique symbol = Symbol("not in memory");
  */
 const IN_FLIGHT_MAX = 128;
 const IN_FLIGHT_MAX_FOR_FURTHER = 64;
+/**
+ * At the limit, a read is queued without a look at the page cache, because on some kernels that look starts a
+ * fetch. Ranges that have just arrived are an exception, or a request would be queued again for the data that
+ * it has waited for. At least this many such ranges are remembered.
+ */
+const ARRIVED_MIN = 16_384;
+/** The limit on the fetches in flight for those ranges, which the page cache may have dropped again. */
+const IN_FLIGHT_MAX_FOR_ARRIVED = 160;
 /** The maximum number of queued reads that are tried in one turn of the event loop. */
 const PROBES_MAX = 1024;
 /**
@@ -70,6 +78,9 @@ export class DiskReads {
   readonly #inFlight = new Map<string, Fetch>();
   /** The requests with reads that could not start yet. They take turns, starting one read each. */
   readonly #backlog = new Set<DiskWait>();
+  /** The names of the ranges that have arrived while the disk was busy, in two generations. */
+  #arrived = new Set<string>();
+  #arrivedBefore = new Set<string>();
   readonly #scratch = new Uint8Array(READ_BUFFER_BYTES);
   /** Tracks the reads that have missed the page cache since the last `takeWait`. */
   #wait: DiskWait | undefined;
@@ -114,14 +125,14 @@ export class DiskReads {
    */
   read(handle: FileHandle, target: Uint8Array, length: number, position: number): number {
     const { cached } = handle;
-    const mayStart = this.mayWait || this.#mayStart(this.#wait);
+    const mayStart = this.mayWait || this.#mayStart(this.#wait) || this.#hasArrived(handle, position);
     if (mayStart && cached?.read(target, length, position)) return length;
     // Check `handle.cached` again: the read above sets it to `undefined` if the file turns out not to support
     // non-blocking reads.
     if (this.mayWait || handle.cached === undefined) return this.#block(handle, target, length, position);
     this.#wait ??= new DiskWait();
     const range = { handle, position, length };
-    if (mayStart) this.#started(range, this.#wait);
+    if (mayStart) this.#start(range, this.#wait);
     else {
       this.#wait.queued.push(range);
       this.#backlog.add(this.#wait);
@@ -185,14 +196,28 @@ export class DiskReads {
     return this.#inFlight.size < (wait?.inFlight ? IN_FLIGHT_MAX_FOR_FURTHER : IN_FLIGHT_MAX);
   }
 
-  #started(range: FileRange, wait: DiskWait): void {
-    const { handle, position, length } = range;
-    const name = nameOf(range);
+  #hasArrived(handle: FileHandle, position: number): boolean {
+    if (this.#inFlight.size >= IN_FLIGHT_MAX_FOR_ARRIVED) return false;
+    const name = nameOf(handle, position);
+    return this.#arrived.has(name) || this.#arrivedBefore.has(name);
+  }
+
+  #noteArrival(name: string): void {
+    if (this.#backlog.size === 0 && this.#inFlight.size < IN_FLIGHT_MAX_FOR_FURTHER) return;
+    if (this.#arrived.size >= ARRIVED_MIN) [this.#arrivedBefore, this.#arrived] = [this.#arrived, new Set()];
+    this.#arrived.add(name);
+  }
+
+  #start({ handle, position, length }: FileRange, wait: DiskWait): void {
+    const name = nameOf(handle, position);
     const fetch = this.#inFlight.get(name);
     this.#missedAtMs = this.#clock.nowMs();
     wait.inFlight++;
     if (fetch !== undefined) fetch.waits.push(wait);
-    else this.#inFlight.set(name, { handle, position, length, startedMs: this.#missedAtMs, waits: [wait] });
+    else {
+      this.#inFlight.set(name, { handle, position, length, startedMs: this.#missedAtMs, waits: [wait] });
+      handle.cached?.start(length, position);
+    }
   }
 
   #awaitOldest(): void {
@@ -200,6 +225,7 @@ export class DiskReads {
     if (oldest === undefined && this.#backlog.size === 0) return;
     this.#timer ??= this.#clock.timer(oldest === undefined ? 0 : PROBE_MS, () => {
       this.#timer = undefined;
+      this.#restartOverdue();
       this.#probe();
     });
     if (oldest === undefined || this.#isAwaiting) return;
@@ -214,10 +240,15 @@ export class DiskReads {
     });
   }
 
-  /**
-   * Completes the fetches whose bytes have arrived, and then starts queued ones. Every fetch is checked,
-   * because the check also restarts a fetch that the kernel has dropped.
-   */
+  /** The kernel may ignore a fetch, or drop its pages before a probe has seen them. */
+  #restartOverdue(): void {
+    const overdueMs = this.#clock.nowMs() - PROBE_MS;
+    for (const { handle, position, length, startedMs } of this.#inFlight.values()) {
+      if (startedMs <= overdueMs) handle.cached?.start(length, position);
+    }
+  }
+
+  /** Completes the fetches whose bytes have arrived, and then starts queued ones. */
   #probe(): void {
     for (const [name, fetch] of this.#inFlight) if (this.#isInMemory(fetch)) this.#ended(name, fetch, true);
     let probes = 0;
@@ -231,15 +262,17 @@ export class DiskReads {
       // again.
       if (wait.queued.length > 0) this.#backlog.add(wait);
       probes++;
-      if (this.#isInMemory(range)) wait.notify();
-      else this.#started(range, wait);
+      if (this.#isInMemory(range)) {
+        this.#noteArrival(nameOf(range.handle, range.position));
+        wait.notify();
+      } else this.#start(range, wait);
     }
     this.#awaitOldest();
   }
 
   /**
-   * Whether the range is in the page cache. As a side effect, the kernel starts to fetch a missing range. The
-   * check reads into `#scratch`, so a range longer than that buffer always counts as missing.
+   * Whether the range is in the page cache. The check reads into `#scratch`, so a range longer than that
+   * buffer always counts as missing.
    */
   #isInMemory({ handle, position, length }: FileRange): boolean {
     const { cached } = handle;
@@ -249,6 +282,7 @@ export class DiskReads {
   }
 
   #ended(name: string, { startedMs, waits }: Fetch, isComplete: boolean): void {
+    this.#noteArrival(name);
     this.#inFlight.delete(name);
     this.fetches.record(Math.round((this.#clock.nowMs() - startedMs) * 1000));
     for (const wait of waits) {
@@ -259,6 +293,6 @@ export class DiskReads {
   }
 }
 
-function nameOf({ handle, position }: FileRange): string {
+function nameOf(handle: FileHandle, position: number): string {
   return `${position} ${handle.path}`;
 }

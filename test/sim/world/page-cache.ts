@@ -49,6 +49,9 @@ export class PageCache {
         const haveArrived = pages.every(({ arrivesMs }) => arrivesMs <= process.nowMs());
         return haveArrived && file.read(target, 0, length, position) === length;
       },
+      start: (length, position) => {
+        if (!process.isDead) this.#request(file, length, position);
+      },
       fetch: async (length, position) => {
         const pages = this.#request(file, length, position);
         const isInside = !process.isDead && position + length <= file.size();
