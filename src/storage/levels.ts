@@ -6,7 +6,6 @@
  * the tables that it reads. The file of a dropped table is removed when its last holder releases it.
  */
 
-import { FileError } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { type Attributes, copyAttributes } from "./attributes.ts";
@@ -14,14 +13,12 @@ import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
 import type { Cursor } from "./iterator/cursor.ts";
 import { LevelCursor } from "./iterator/level-cursor.ts";
 import type { KeyLottery } from "./key-lottery.ts";
-import { endsBefore, type KeyRange, overlap } from "./key-range.ts";
+import { endsBefore } from "./key-range.ts";
 import { type KeyTraceStep, settles, verdictOf } from "./key-trace.ts";
 import type { TableMeta } from "./manifest/manifest.ts";
 import { LEVELS } from "./manifest/manifest.ts";
 import { addEstimate, estimateTable, type RangeEstimate } from "./range-estimate.ts";
-import type { FragmentedTombstones } from "./range-tombstones/fragmented-tombstones.ts";
 import { LevelTombstones, type TombstoneSource } from "./range-tombstones/tombstone-aggregator.ts";
-import { StorageError } from "./storage-error.ts";
 import { bloomHash } from "./table/bloom.ts";
 import { SortedRun } from "./table/sorted-run.ts";
 import { Table } from "./table/table.ts";
@@ -180,17 +177,6 @@ export class Levels {
     return undefined;
   }
 
-  /** Estimates the bytes that `key` takes in tables, as one average entry per table that may have the key. */
-  bytesOf(key: Uint8Array): number {
-    const hash = bloomHash(key);
-    let bytes = 0;
-    for (const run of this.#version.runs) {
-      const table = run.tableOf(key);
-      if (table !== undefined) bytes += estimated(() => bytesOfEntry(table, key, hash));
-    }
-    return bytes;
-  }
-
   estimate(gte: Uint8Array, lt: Uint8Array, sum: RangeEstimate): void {
     const name = `${gte.length} ${nameOfBytes(gte)}${nameOfBytes(lt)}`;
     for (const run of this.#version.runs) {
@@ -220,30 +206,6 @@ export class Levels {
         );
       }
     }
-  }
-
-  /** Estimates the bytes that the given range tombstones delete. Only tables older than `sequence` count. */
-  bytesHiddenBy({ starts, ends }: FragmentedTombstones, sequence: number): number {
-    let bytes = 0;
-    for (const [i, start] of starts.entries()) {
-      const range = { smallestKey: start, largestKey: ends[i]!, largestKeyIncluded: false };
-      for (const run of this.#version.runs) {
-        for (let at = run.firstNotBelow(start); at < run.tables.length; at++) {
-          const table = run.tables[at]!;
-          if (endsBefore(range, table.meta.smallestKey)) break;
-          if (table.meta.largestSequence < sequence && overlap(table.meta, range))
-            bytes += estimated(() => bytesIn(table, range));
-        }
-      }
-    }
-    return bytes;
-  }
-
-  /** Estimates the bytes in older tables that the range tombstones of a level 0 table delete. */
-  bytesHiddenByTable({ number, largestSequence }: TableMeta): number {
-    const table = this.#version.levels[0]!.find(({ meta }) => meta.number === number);
-    if (table === undefined) return 0;
-    return estimated(() => this.bytesHiddenBy(table.rangeTombstones, largestSequence));
   }
 
   /**
@@ -333,28 +295,6 @@ class Version {
     if (this.#holders > 0) return;
     for (const tables of this.levels) for (const table of tables) table.release();
   }
-}
-
-/** Runs `estimate`, and returns 0 if it cannot read a table. A later real read will report the error. */
-function estimated(estimate: () => number): number {
-  try {
-    return estimate();
-  } catch (error) {
-    if (error instanceof StorageError || error instanceof FileError) return 0;
-    throw error;
-  }
-}
-
-function bytesOfEntry({ meta, reader }: Table, key: Uint8Array, hash: number): number {
-  return reader.mayContain(key, hash) ? meta.bytes / meta.entries : 0;
-}
-
-/** About how many of a table's bytes are in `range`, which overlaps it. */
-function bytesIn(table: Table, { smallestKey, largestKey }: KeyRange): number {
-  const { meta } = table;
-  const from = compareBytes(smallestKey, meta.smallestKey) <= 0 ? 0 : table.reader.bytesBefore(smallestKey);
-  const to = endsBefore(meta, largestKey) ? meta.bytes : table.reader.bytesBefore(largestKey);
-  return to - from;
 }
 
 function newestCovering(table: Table, key: Uint8Array, sequence: number): number {

@@ -70,7 +70,7 @@ export const LSM_DEFAULTS: LsmOptions = {
   level1Bytes: 128 * 1024 * 1024,
   levelSizeRatio: 10,
   garbageShare: 0.25,
-  garbageDelayMs: 10_000,
+  garbageDelayMs: 5000,
   garbageBytesMin: 1024 * 1024,
   sealedMemtablesSlow: 2,
   sealedMemtablesStop: 4,

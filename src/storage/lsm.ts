@@ -272,16 +272,16 @@ class LsmEngine implements DurableEngine {
     );
     this.#garbage = new GarbageTimer(
       {
+        ...parts,
         clock: env.clock,
-        levels: store.levels,
         memtable: () => this.#memtable,
-        seals: () => this.#nextSeal,
         isFlushing: () => this.#flusher.sealed.length > 0,
         times: () => ({ now: this.#time, afterFlush: this.#timeAfterFlush }),
         // The error can be ignored here: a failed flush puts the store into a failed state, which the next
         // operation on the store reports.
-        flush: () => void this.flush().catch(() => {}),
-        mergeLevel0: () => this.#compactor.mergeLevel0Garbage(),
+        flush: () => this.flush().catch(() => {}),
+        removeGarbage: (byTable) => this.#compactor.removeGarbage(byTable),
+        fail: (error) => void this.#health.fail(error),
       },
       options,
     );
@@ -298,7 +298,7 @@ class LsmEngine implements DurableEngine {
     });
     this.#throttle = new WriteThrottle(env.clock, this.#health, () => this.#strain());
     this.#compactor.start();
-    this.#garbage.level0Changed();
+    this.#garbage.start();
   }
 
   newBatch(): WriteBatch {
@@ -559,9 +559,8 @@ class LsmEngine implements DurableEngine {
 
   async #close(): Promise<void> {
     this.#health.close();
-    this.#garbage.stop();
     try {
-      await this.#compactor.stop();
+      await Promise.all([this.#garbage.stop(), this.#compactor.stop()]);
       await this.#flusher.settled();
       await Promise.all(this.#checkpoints);
       await this.#health.settled();
@@ -589,7 +588,7 @@ class LsmEngine implements DurableEngine {
     this.#memtable.insert(bytes, start, end, count, this.#sequence + 1, this.#pins.newest);
     this.#sequence += count;
     this.#emptySpans.written(bytes, start, count, this.#sequence);
-    if (this.#memtable.mayHaveGarbage(this.#time)) this.#garbage.start();
+    this.#garbage.written(end - start);
   }
 
   // --- Seals and flushes.
@@ -627,7 +626,7 @@ class LsmEngine implements DurableEngine {
     this.#wal.removeFlushed(this.#catalog.flushedRecord);
     this.#listener?.flushed(seal);
     this.#compactor.start();
-    this.#garbage.level0Changed();
+    this.#garbage.start();
   }
 
   #snapshotSequences(): number[] {

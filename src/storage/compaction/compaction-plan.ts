@@ -54,10 +54,10 @@ export interface CompactionView {
   /** The sequence number of the oldest snapshot; `SEQUENCE_MAX` without any. */
   readonly oldestSnapshot: number;
   /**
-   * Set if level 0 should be merged for its garbage alone, although it is not full. Estimates the bytes that
-   * the range tombstones of one of its tables hide.
+   * Set while a store with few writes removes its garbage. By file number, the measured bytes that are freed
+   * if the table is merged with all that it overlaps (`garbage-survey.ts`).
    */
-  readonly hiddenByRanges?: ((table: TableMeta) => number) | undefined;
+  readonly garbage?: ReadonlyMap<number, number> | undefined;
   /**
    * Tables of level 0 up to this number should be merged because they were read so often, although the level
    * is not full.

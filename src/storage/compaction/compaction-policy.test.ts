@@ -109,17 +109,17 @@ test("a range tombstone is merged with what it hides, however much that is", () 
   );
 });
 
-test("garbage in level 0 is merged only while the store is idle, and if it frees enough", () => {
-  const idle = { hiddenByRanges: () => 60 };
-  const tombstones = { entries: 10, tombstones: 10 };
-  const levels = [table(0, "a-c", 50, tombstones), table(6, "b-d", 200, { entries: 40 })];
+test("measured garbage is merged in any level, if that frees enough", () => {
+  const [flushed, upper, last] = [table(0, "a-c", 5), table(5, "e-f", 5), table(6, "b-z", 200)];
+  const levels = [flushed, upper, last];
+  const picked = ({ number }: { number: number }, bytes: number): string =>
+    pick(levels, { garbage: new Map([[number, bytes]]) });
   expect(pick(levels)).toBe("nothing");
-  expect(pick(levels, idle)).toBe("merge 0>6 tombstones: 0ac 6bd");
-  const thin = table(0, "a-c", 5, { entries: 1000, tombstones: 1 });
-  expect(pick([thin, ...levels.slice(1)], idle)).toBe("nothing");
-  const range = table(0, "a-c", 5, { entries: 1, rangeTombstones: 1 });
-  expect(pick([range, ...levels.slice(1)], idle)).toBe("merge 0>6 tombstones: 0ac 6bd");
-  expect(pick([range, ...levels.slice(1)], { hiddenByRanges: () => 10 })).toBe("nothing");
+  expect(picked(flushed, 60)).toBe("merge 0>5 versions: 0ac");
+  expect(picked(upper, 60)).toBe("merge 5>6 versions: 5ef 6bz");
+  expect(picked(upper, 10)).toBe("nothing");
+  expect(picked(last, 60)).toBe("merge 6>6 versions: 6bz");
+  expect(picked(last, 10)).toBe("nothing");
 });
 
 test("garbage that hides nothing is removed by a rewrite, unless an older snapshot exists", () => {

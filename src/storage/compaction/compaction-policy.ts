@@ -10,8 +10,8 @@
  * 3. Merge level 0 into the next level if many reads had to search level 0 (`compactor.ts`).
  * 4. Remove garbage (tombstones, expired values, versions kept for old snapshots): merge a table with the
  *    tables that its tombstones hide, or rewrite it if they hide nothing. The merge must free enough bytes
- *    relative to those that it reads. In level 0, garbage is removed only when the store is nearly idle
- *    (`garbage-timer.ts`).
+ *    relative to those that it reads. This rule assumes entries of average size, and leaves out level 0.
+ * 5. In a store with few writes, remove the garbage that a survey has measured (`garbage-timer.ts`).
  *
  * In a level that is too full, the policy picks the table that overlaps the fewest bytes of the next level,
  * relative to its own size. The oldest table wins a tie. With uniform updates this is as good as LevelDB's
@@ -22,7 +22,7 @@
  * metadata. It is a pure function, so tests and `bench/engine/sim-store.ts` run it without a disk.
  */
 
-import { endsBefore, overlap, overlapping, rangeOf } from "../key-range.ts";
+import { endsBefore, overlap, overlapping } from "../key-range.ts";
 import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";
 import {
   type CompactionPlan,
@@ -58,7 +58,13 @@ export const BELOW_TABLES = 10;
  * because every plan moves bytes to a deeper level or removes garbage.
  */
 export function pickCompaction(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
-  return pickDrop(view) ?? pickFullLevel(view, limits) ?? pickRead(view, limits) ?? pickGarbage(view, limits);
+  return (
+    pickDrop(view) ??
+    pickFullLevel(view, limits) ??
+    pickRead(view, limits) ??
+    pickGarbage(view, limits) ??
+    pickMeasuredGarbage(view, limits)
+  );
 }
 
 // --- Tables of which no reader can see anything.
@@ -244,48 +250,42 @@ export const IDLE_SHARE = 1 / 4;
  * can be rewritten alone. Later merges into that level then have less to read.
  */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
-  const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
   for (let level = LEVELS - 1; level > 0; level--) {
     for (const table of view.levels[level]!) {
       if (garbageOf(table, view.now) + table.overwritten === 0) continue;
-      const plan = garbagePlan(view, limits, causeOf(table, view.now), level, table, share);
+      const plan = garbagePlan(view, limits, causeOf(table, view.now), level, table, limits.garbageShare);
       if (plan !== undefined && !conflicts(view, plan)) return plan;
     }
   }
-  return view.hiddenByRanges === undefined
-    ? undefined
-    : pickLevel0Garbage(view, limits, share, view.hiddenByRanges);
+  return undefined;
 }
 
-/** Plans a merge of level 0 tables that would free at least the fraction `share` of the bytes it reads. */
-function pickLevel0Garbage(
-  view: CompactionView,
-  limits: CompactionLimits,
-  share: number,
-  hiddenByRanges: (table: TableMeta) => number,
-): CompactionPlan | undefined {
-  const { levels, now } = view;
-  for (const table of oldestFirst(levels[0]!)) {
-    if (garbageOf(table, now) === 0) continue;
-    const component = level0Component(levels[0]!, table);
-    const range = rangeOf(component);
-    const { base } = levelTargets(levels, limits);
-    const below = levels.slice(base).map((tables) => overlapping(tables, range));
-    const hidden = below.find((tables) => tables.length > 0) ?? [];
-    const read = bytesOf(component) + bytesOf(hidden);
-    let garbage = 0;
-    let entries = 0;
+/**
+ * Looks for a merge that frees enough of the measured garbage. The search starts at level 0, so that all
+ * newer versions are together before they are merged with the largest level.
+ */
+function pickMeasuredGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
+  const { levels, garbage, now } = view;
+  if (garbage === undefined) return undefined;
+  for (const table of levels.flat()) {
+    if (!garbage.has(table.number)) continue;
+    const { level } = table;
+    const cause = causeOf(table, now);
+    const plan =
+      level === 0
+        ? mergePlan(
+            levels,
+            cause,
+            0,
+            levelTargets(levels, limits).base,
+            level0Component(levels[0]!, table),
+            limits.tableBytes,
+          )
+        : garbagePlan(view, limits, cause, level, table, 0);
+    if (plan === undefined || conflicts(view, plan)) continue;
     let freed = 0;
-    for (const one of component) {
-      garbage += pointGarbageOf(one, now);
-      if (one.rangeTombstones > 0) freed += hiddenByRanges(one);
-    }
-    for (const one of [...component, ...hidden]) entries += one.entries;
-    // Assume that each tombstone frees two entries: itself and the entry that it hides.
-    freed += (Math.min(2 * garbage, entries) * read) / Math.max(1, entries);
-    if (freed < share * read) continue;
-    const plan = mergePlan(levels, causeOf(table, now), 0, base, component, limits.tableBytes);
-    if (!conflicts(view, plan)) return plan;
+    for (const input of plan.inputs) if (input.level === level) freed += garbage.get(input.number) ?? 0;
+    if (freed >= limits.garbageShare * IDLE_SHARE * bytesOf(plan.inputs)) return plan;
   }
   return undefined;
 }

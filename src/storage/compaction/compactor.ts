@@ -74,7 +74,7 @@ export class Compactor {
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #spans: SpanRequest[] = [];
   #running: Promise<void> | undefined;
-  #mergesLevel0Garbage = false;
+  #garbage: ReadonlyMap<number, number> | undefined;
   /** Level 0 tables up to this file number are due for a merge, because reads have searched them so often. */
   #readUpTo: number | undefined;
   #watched: readonly (readonly TableMeta[])[] | undefined;
@@ -142,11 +142,15 @@ export class Compactor {
     });
   }
 
-  /** Merges level 0 tables if that frees enough deleted or expired data, even if the level is not full. */
-  mergeLevel0Garbage(): void {
-    this.#mergesLevel0Garbage = true;
+  /**
+   * Runs the merges that free enough of the measured `garbage` (see `CompactionView`), even if no level is
+   * full. Resolves when no compaction runs.
+   */
+  async removeGarbage(garbage: ReadonlyMap<number, number>): Promise<void> {
+    this.#garbage = garbage;
     this.start();
-    if (this.#running === undefined) this.#mergesLevel0Garbage = false;
+    await this.#running;
+    this.#garbage = undefined;
   }
 
   /**
@@ -222,7 +226,6 @@ export class Compactor {
     } finally {
       this.shortage = undefined;
       this.#running = undefined;
-      this.#mergesLevel0Garbage = false;
       this.#readUpTo = undefined;
       this.#watched = undefined;
       if (health.refusal !== undefined) this.#rejectSpans();
@@ -259,17 +262,17 @@ export class Compactor {
       now: this.#host.now(),
       oldestSnapshot,
       readUpTo: this.#readUpTo,
-      hiddenByRanges: this.#mergesLevel0Garbage ? this.#hiddenByRanges : undefined,
+      garbage: this.#garbage,
       running: [],
     };
   }
-
-  readonly #hiddenByRanges = (table: TableMeta): number => this.#host.levels.bytesHiddenByTable(table);
 
   async #carryOut(plan: CompactionPlan): Promise<void> {
     const { catalog, log } = this.#host;
     const { kind, cause, level, outputLevel, inputs } = plan;
     const removed = inputs.map(({ number }) => number);
+    // Level 0 has filled up, so the store is busy again, and cannot afford merges that free little.
+    if (cause === "level 0") this.#garbage = undefined;
     if (kind === "merge") {
       await this.#merge(plan, removed);
     } else if (kind === "move") {

@@ -6,7 +6,7 @@ import { consoleLog } from "../../env/console-log.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { DurableEngine, SealListener, WriteBatch } from "../engine.ts";
 import { openLsm } from "../lsm.ts";
-import { LSM_DEFAULTS, type LsmOptions } from "../lsm-options.ts";
+import type { LsmOptions } from "../lsm-options.ts";
 
 const SMALL: Partial<LsmOptions> = {
   memtableBytes: 200_000,
@@ -23,10 +23,14 @@ interface Setting {
   readonly engine: DurableEngine;
 }
 
-async function open(fs = new MemoryFileSystem(), listener?: SealListener): Promise<Setting> {
+async function open(
+  fs = new MemoryFileSystem(),
+  listener?: SealListener,
+  options: Partial<LsmOptions> = {},
+): Promise<Setting> {
   const clock = new VirtualClock();
   const env = { fs, background: inlineBackground(fs), clock, log: consoleLog("error") };
-  return { clock, fs, engine: await openLsm(env, "/d", SMALL, listener) };
+  return { clock, fs, engine: await openLsm(env, "/d", { ...SMALL, ...options }, listener) };
 }
 
 /** Writes in batches, one a turn, as the groups of a node do. */
@@ -52,7 +56,7 @@ async function idle({ clock }: Setting, ms: number): Promise<void> {
   }
 }
 
-const HALF_A_MINUTE = 3 * LSM_DEFAULTS.garbageDelayMs;
+const HALF_A_MINUTE = 30_000;
 
 const deletions: Record<string, (engine: DurableEngine) => Promise<void>> = {
   "keys are deleted": (engine) => writeEach(engine, (batch, n) => batch.delete(key(n))),
@@ -137,6 +141,96 @@ test("a few deletions cause neither flushes nor compactions", async () => {
   }
   const { flushes, compactions } = engine.stats();
   expect([flushes, compactions]).toEqual([before.flushes, before.compactions]);
+  await engine.close();
+});
+
+/** One key in 200 has a value that is 1,000 times as long as the others. */
+const LARGE_EVERY = 200;
+const LARGE = KEYS / LARGE_EVERY;
+
+function writeMixed(engine: DurableEngine): Promise<void> {
+  return writeEach(engine, (batch, n) => {
+    if (n % LARGE_EVERY === 0) batch.put(key(n), new Uint8Array(20_000), 1000);
+    else batch.put(key(n), new Uint8Array(20), n % 2 === 0 ? 1_000_000 : undefined);
+  });
+}
+
+const removals: Record<string, (engine: DurableEngine) => Promise<void>> = {
+  deleted: (engine) => writeEach(engine, (batch, n) => batch.delete(key(n * LARGE_EVERY)), LARGE),
+  "deleted by ranges": (engine) =>
+    writeEach(engine, (batch, n) => batch.deleteRange(key(n * LARGE_EVERY), key(n * LARGE_EVERY + 1)), LARGE),
+  overwritten: (engine) => writeEach(engine, (batch, n) => batch.put(key(n * LARGE_EVERY), utf8("x")), LARGE),
+  expired: async (engine) => engine.advanceTime(2000),
+};
+
+for (const [how, remove] of Object.entries(removals)) {
+  test.each(["as written", "compacted", "reopened"])(
+    `large values among small ones are freed when they are ${how}, in a store that is %s`,
+    async (state) => {
+      let setting = await open();
+      await writeMixed(setting.engine);
+      if (state !== "as written") await setting.engine.compact();
+      await remove(setting.engine);
+      if (state === "reopened") {
+        await setting.engine.flush();
+        await setting.engine.close();
+        setting = await open(setting.fs);
+        if (how === "expired") await remove(setting.engine);
+      }
+      const { engine } = setting;
+      await idle(setting, HALF_A_MINUTE);
+      const freed = engine.stats();
+      // The small entries take 370,000 bytes, and the large ones took 1,000,000.
+      expect(freed.tableBytes).toBeLessThan(420_000);
+      expect(engine.getSync(key(1))).toHaveLength(20);
+      engine.snapshot().release();
+      await idle(setting, HALF_A_MINUTE);
+      const { flushes, compactions } = engine.stats();
+      expect([flushes, compactions]).toEqual([freed.flushes, freed.compactions]);
+      await engine.close();
+    },
+  );
+}
+
+test("garbage is freed in a store with many levels, and with more tables than samples", async () => {
+  const setting = await open(undefined, undefined, {
+    tableBytes: 1000,
+    level1Bytes: 20_000,
+    garbageBytesMin: 200_000,
+  });
+  const { engine } = setting;
+  await writeEach(engine, (batch, n) => batch.put(key((n * 7919) % 1200), new Uint8Array(400)), 1200);
+  await engine.compact();
+  await writeEach(engine, (batch, n) => batch.put(key(n * 2), utf8("x")), 600);
+  await engine.flush();
+  expect(engine.stats().tables).toBeGreaterThan(300);
+  await idle(setting, 2 * HALF_A_MINUTE);
+  expect(engine.stats().tableBytes).toBeLessThan(400_000);
+  await engine.close();
+});
+
+test("a memtable full of overwritten values is flushed, which releases its log", async () => {
+  const setting = await open();
+  await writeEach(setting.engine, (batch, n) => batch.put(key(0), new Uint8Array(n === 9 ? 1 : 15_000)), 10);
+  await idle(setting, HALF_A_MINUTE);
+  expect(setting.engine.stats().memtableBytes).toBeLessThan(5000);
+  await setting.engine.close();
+});
+
+test("steady overwrites cause no early flush, and their garbage is freed when they end", async () => {
+  const setting = await open();
+  const { engine } = setting;
+  await writeEach(engine, (batch, n) => batch.put(key(n), new Uint8Array(50)));
+  await engine.compact();
+  const before = engine.stats();
+  for (let second = 0; second < 30; second++) {
+    await writeEach(engine, (batch, n) => batch.put(key(n * 200 + second), new Uint8Array(50)), 50);
+    await idle(setting, 1000);
+  }
+  expect(engine.stats().flushes).toBe(before.flushes);
+  await idle(setting, HALF_A_MINUTE);
+  expect(engine.stats().flushes).toBe(before.flushes + 1);
+  expect(engine.stats().tableBytes).toBeLessThan(before.tableBytes * 1.07);
   await engine.close();
 });
 

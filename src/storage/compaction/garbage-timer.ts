@@ -1,139 +1,148 @@
 /**
- * Frees the space of deleted and expired data in a store with few writes. In a busy store, memtables fill up
- * and level 0 is merged, so tombstones soon meet the data that they delete. In an idle store, the tombstones
- * would stay in the memtable or in level 0 forever, and the deleted data would stay on disk.
+ * Frees the space of deleted, expired and overwritten data in a store with few writes. In a busy store,
+ * memtables fill up and levels are merged, so new versions soon meet the old ones. In an idle store, they
+ * would stay apart forever, and the old versions would stay on disk.
  *
- * A few seconds after garbage appears, the timer estimates its size, and flushes the memtable if that frees
- * enough space. Once a whole delay passes without a flush, garbage in level 0 may be merged
- * (`compaction-policy.ts`).
+ * A few seconds after a write, the timer checks how much has been written since. Unless the store is busy, it
+ * measures the garbage (`garbage-survey.ts`), and runs the flush and the merges that free enough space.
  */
 import type { Clock, Timer } from "../../env/env.ts";
-import type { Levels } from "../levels.ts";
-import type { Memtable } from "../memtable/memtable.ts";
-import { IDLE_SHARE } from "./compaction-policy.ts";
-import { type LevelLimits, levelTargets } from "./level-targets.ts";
+import { bytesOf, type TableMeta } from "../manifest/manifest.ts";
+import { type CompactionLimits, IDLE_SHARE } from "./compaction-policy.ts";
+import { type Garbage, GarbageSurvey, type SurveyHost } from "./garbage-survey.ts";
+import { isStopped } from "./job-control.ts";
+import { levelTargets } from "./level-targets.ts";
 
 export interface GarbageLimits {
-  /**
-   * The time from a deletion until the store checks whether a flush or a merge of level 0 would free space.
-   */
+  /** The time from a write until the store checks whether a flush or a merge would free space. */
   readonly garbageDelayMs: number;
   /** The minimum amount of garbage that justifies a flush. */
   readonly garbageBytesMin: number;
-  readonly garbageShare: number;
 }
 
-export interface GarbageTimerHost {
+type Limits = GarbageLimits & CompactionLimits & { readonly memtableBytes: number };
+
+export interface GarbageTimerHost extends SurveyHost {
   readonly clock: Pick<Clock, "timer">;
-  readonly levels: Levels;
-  /**
-   * The store's time, which decides which values have expired. `now` is its current value, and `afterFlush`
-   * is the value that it may reach once the memtable is flushed.
-   */
-  times(): { readonly now: number; readonly afterFlush: number };
-  memtable(): Memtable;
-  /** How many memtables have been sealed. */
-  seals(): number;
   /** Whether sealed memtables wait for their flush, perhaps because the disk is full. */
   isFlushing(): boolean;
-  flush(): void;
-  mergeLevel0(): void;
+  flush(): Promise<void>;
+  removeGarbage(byTable: Garbage["byTable"]): Promise<void>;
+  fail(error: unknown): void;
 }
 
-/** The number of evenly spread memtable entries that are examined to estimate the garbage. */
-const SAMPLES = 256;
+/** The number of samples that stand for `garbageBytesMin` in a small store. */
+const SAMPLES_PER_MIN = 16;
+/** A store is busy if it receives this fraction of a memtable during one delay. */
+const BUSY_MEMTABLES = 1 / 2;
+/**
+ * A store is idle if it receives at most this fraction of `garbageBytesMin` during one delay. Only then do
+ * overwritten values count. Under a steady load, early merges for them would multiply the bytes written.
+ */
+const IDLE_BYTES_SHARE = 1 / 4;
+/** In a store of more tables than this, a table has so few samples that its garbage may go unnoticed. */
+const WELL_SAMPLED_TABLES_MAX = 128;
 
 export class GarbageTimer {
   readonly #host: GarbageTimerHost;
-  readonly #limits: GarbageLimits & LevelLimits;
+  readonly #limits: Limits;
+  readonly #survey: GarbageSurvey;
   #timer: Timer | undefined;
+  /** The bytes written since the timer was started. */
+  #writtenBytes = 0;
+  #isSweeping = false;
+  #surveying: Promise<void> | undefined;
   #stopped = false;
 
-  constructor(host: GarbageTimerHost, limits: GarbageLimits & LevelLimits) {
+  constructor(host: GarbageTimerHost, limits: Limits) {
     this.#host = host;
     this.#limits = limits;
+    this.#survey = new GarbageSurvey(host, limits.garbageBytesMin / SAMPLES_PER_MIN);
+  }
+
+  written(bytes: number): void {
+    this.#writtenBytes += bytes;
+    if (this.#timer === undefined) this.start();
   }
 
   /** Schedules a check, unless one is scheduled already. Call it whenever there may be new garbage. */
   start(): void {
     if (this.#timer !== undefined || this.#stopped) return;
-    const seals = this.#host.seals();
+    this.#writtenBytes = 0;
     this.#timer = this.#host.clock.timer(this.#limits.garbageDelayMs, () => {
       this.#timer = undefined;
-      this.#check(seals);
+      this.#check();
     });
     // The timer must not keep the process alive if the program never closes its store.
     this.#timer.unref?.();
   }
 
-  /** Schedules a check if level 0 may hold garbage. Call it after a flush, and after opening the store. */
-  level0Changed(): void {
-    const hasGarbage = this.#host.levels.metas[0]!.some(
-      ({ tombstones, rangeTombstones, expiring }) => tombstones + rangeTombstones + expiring > 0,
-    );
-    if (hasGarbage) this.start();
-  }
-
-  stop(): void {
+  /** Resolves when the survey reads no more tables. */
+  async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#survey.stop();
+    // `#check` handles the error.
+    await this.#surveying?.catch(() => {});
   }
 
-  #check(sealsBefore: number): void {
+  #check(): void {
+    const { memtableBytes, garbageBytesMin } = this.#limits;
+    const isBusy = this.#writtenBytes >= BUSY_MEMTABLES * memtableBytes || this.#host.isFlushing();
+    const isIdle = this.#writtenBytes <= IDLE_BYTES_SHARE * garbageBytesMin;
+    if (isBusy || !isIdle || this.#isSweeping) this.start();
+    if (isBusy || this.#isSweeping) return;
+    this.#isSweeping = true;
+    this.#sweep(isIdle)
+      .catch((error) => {
+        if (!this.#stopped && !isStopped(error)) this.#host.fail(error);
+      })
+      .finally(() => {
+        this.#isSweeping = false;
+      });
+  }
+
+  async #sweep(isIdle: boolean): Promise<void> {
     const host = this.#host;
-    if (host.isFlushing()) this.start();
-    else if (this.#isFlushWorthwhile()) host.flush();
-    else if (host.seals() === sealsBefore) host.mergeLevel0();
-    // A memtable was flushed during the delay, so level 0 may soon be full and merged anyway. Check again
-    // later.
-    else this.start();
+    const tables = host.levels.metas;
+    let garbage = await this.#measure(isIdle);
+    if (this.#stopped) return;
+    if (this.#isFlushWorthwhile(garbage, isIdle)) {
+      await host.flush();
+      garbage = await this.#measure(isIdle);
+    }
+    if (garbage.byTable.size > 0) await host.removeGarbage(garbage.byTable);
+    if (host.levels.metas === tables) return;
+    // The merges may have moved newer versions only one level closer to the old ones.
+    this.start();
+    if (this.#mayHaveMissed(garbage, tables.flat())) this.#survey.redraw();
+  }
+
+  async #measure(isIdle: boolean): Promise<Garbage> {
+    if (!this.#stopped) this.#surveying = this.#survey.update();
+    await this.#surveying;
+    return this.#survey.garbage(isIdle);
+  }
+
+  /** Whether so many samples were garbage that the tables without samples probably have much garbage too. */
+  #mayHaveMissed({ byTable }: Garbage, tables: readonly TableMeta[]): boolean {
+    const bytes = [...byTable.values()].reduce((sum, one) => sum + one, 0);
+    return (
+      tables.length > WELL_SAMPLED_TABLES_MAX &&
+      bytes >= this.#limits.garbageShare * IDLE_SHARE * bytesOf(tables)
+    );
   }
 
   /**
-   * Whether a flush would free enough space. Freeing the space may mean rewriting the whole level that level
-   * 0 is merged into, so the threshold grows with that level's size.
+   * Whether a flush would free enough space, in tables and in the log. Freeing the space may mean rewriting
+   * the whole level that level 0 is merged into, so the threshold grows with that level's size.
    */
-  #isFlushWorthwhile(): boolean {
-    const { levels } = this.#host;
+  #isFlushWorthwhile({ afterFlush }: Garbage, isIdle: boolean): boolean {
+    const host = this.#host;
     const { garbageShare, garbageBytesMin } = this.#limits;
-    const { base, bytes } = levelTargets(levels.metas, this.#limits);
-    const least = Math.max(garbageBytesMin, garbageShare * IDLE_SHARE * bytes[base]!);
-    return this.#memtableGarbage() + this.#expiredAfterFlush() >= least;
-  }
-
-  /**
-   * Estimates the bytes that a flush would free: the data in tables that the memtable's deletions hide, and
-   * the space of those deletions in the write-ahead log.
-   */
-  #memtableGarbage(): number {
-    const { levels } = this.#host;
-    const { afterFlush } = this.#host.times();
-    const memtable = this.#host.memtable();
-    let bytes = 0;
-    for (const tombstones of memtable.rangeTombstones) {
-      bytes += levels.bytesHiddenBy(tombstones, Number.POSITIVE_INFINITY);
-    }
-    if (!memtable.mayHaveGarbage(afterFlush)) return bytes;
-    const { keys, examined } = memtable.sampleGarbage(SAMPLES, afterFlush);
-    let hidden = 0;
-    for (const key of keys) hidden += levels.bytesOf(key);
-    return bytes + (hidden * memtable.count + keys.length * memtable.byteLength) / Math.max(1, examined);
-  }
-
-  /**
-   * Estimates the bytes in tables that would expire if the memtable were flushed. A flush lets the store's
-   * time advance from `now` to `afterFlush`, so count the tables whose last expiry time lies in that
-   * interval.
-   */
-  #expiredAfterFlush(): number {
-    const { now, afterFlush } = this.#host.times();
-    let bytes = 0;
-    for (const tables of this.#host.levels.metas) {
-      for (const { latestExpiry, expiring, entries, bytes: all } of tables) {
-        if (latestExpiry > now && latestExpiry <= afterFlush) bytes += (all * expiring) / entries;
-      }
-    }
-    return bytes;
+    const { base, bytes } = levelTargets(host.levels.metas, this.#limits);
+    const least = Math.max(1, garbageBytesMin, garbageShare * IDLE_SHARE * bytes[base]!);
+    return afterFlush + (isIdle ? host.memtable().garbageBytes(host.times().afterFlush) : 0) >= least;
   }
 }

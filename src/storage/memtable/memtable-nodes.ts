@@ -1,5 +1,4 @@
-import { expiresByItself, readAttributes } from "../attributes.ts";
-import { readU64 } from "../encoding.ts";
+import { readAttributes } from "../attributes.ts";
 import type { Entry } from "../entry.ts";
 import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
 
@@ -88,17 +87,6 @@ export class MemtableNodes {
     if (aAt < common) return arena[aAt]! < arena[bAt]!;
     if (aLength !== bLength) return aLength < bLength;
     return this.sequence(a) > this.sequence(b);
-  }
-
-  /**
-   * Returns the time at which the node's value expires, or 0 if the engine does not expire the value by
-   * itself.
-   */
-  expiresAt(node: number): number {
-    const { nodes, arena } = this;
-    const keyStart = nodes[node + KEY_OFFSET]!;
-    if (!expiresByItself(arena[keyStart - OPERATION_HEADER_BYTES]!)) return 0;
-    return readU64(arena, keyStart + nodes[node + KEY_LENGTH]!);
   }
 
   read(entry: Entry, node: number): void {

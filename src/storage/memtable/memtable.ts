@@ -24,8 +24,8 @@ import { assert, broken } from "../../lib/assert.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { type Attributes, expiresByItself, readAttributes } from "../attributes.ts";
-import { readU32, readU64 } from "../encoding.ts";
-import { compareEntryKey, Entry, SEQUENCE_MAX } from "../entry.ts";
+import { readU32 } from "../encoding.ts";
+import { compareEntryKey, Entry, isGone, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import type { KeyLottery } from "../key-lottery.ts";
 import { addEntry, type RangeEstimate } from "../range-estimate.ts";
@@ -83,8 +83,6 @@ export class Memtable {
   #count = 0;
   #rangeTombstones = NO_SETS;
   #rangeTombstoneCount = 0;
-  #deletions = 0;
-  #latestExpiry = 0;
   readonly #newest: HashIndex;
   readonly #list: SkipList;
   #sorted: NodeOrder | undefined;
@@ -198,10 +196,6 @@ export class Memtable {
         }
         newest.set(bucket, hash, node, at, keyLength);
         this.#set(node, at, keyLength, kind === OPERATION_DELETE ? -1 : valueLength, sequence + i);
-        if (kind === OPERATION_DELETE) this.#deletions++;
-        else if (expiresByItself(kind)) {
-          this.#latestExpiry = Math.max(this.#latestExpiry, readU64(arena, keyEnd));
-        }
       }
       at = valueEnd;
     }
@@ -274,35 +268,23 @@ export class Memtable {
     return newest;
   }
 
-  /** Whether the memtable has deletions, or has expiring values that have all expired at `now`. */
-  mayHaveGarbage(now: number): boolean {
-    return (
-      this.#deletions > 0 ||
-      this.#rangeTombstones.length > 0 ||
-      (this.#latestExpiry !== 0 && this.#latestExpiry <= now)
-    );
-  }
-
   /**
-   * Examines about `most` evenly spread entries. Returns copies of the keys whose entries are deletions or
-   * have expired at `now`.
+   * Estimates the memory of the operations that are deletions, or are deleted, overwritten or expired at
+   * `now`.
    */
-  sampleGarbage(most: number, now: number): { readonly keys: Uint8Array[]; readonly examined: number } {
-    const data = this.#data;
-    const { nodes, arena } = data;
-    const step = Math.ceil(this.#count / most);
-    const keys: Uint8Array[] = [];
-    let examined = 0;
-    for (let i = 1; i <= this.#count; i += step) {
-      examined++;
-      const node = i * NODE_INTS;
-      const expiresAt = data.expiresAt(node);
-      const isGarbage = nodes[node + VALUE_LENGTH]! < 0 || (expiresAt !== 0 && expiresAt <= now);
-      if (!isGarbage) continue;
-      const start = nodes[node + KEY_OFFSET]!;
-      keys.push(arena.slice(start, start + nodes[node + KEY_LENGTH]!));
+  garbageBytes(now: number): number {
+    const samples = Math.min(this.#count, ESTIMATE_SAMPLES_MAX);
+    const weight = this.#count / samples;
+    const entry = new Entry();
+    let liveBytes = 0;
+    for (let i = 0; i < samples; i++) {
+      this.#data.read(entry, this.#sampledNode(i, samples));
+      const { keyBytes, keyStart, keyEnd, valueEnd } = entry;
+      if (isGone(entry, this.newestCovering(keyBytes.subarray(keyStart, keyEnd), SEQUENCE_MAX), now))
+        continue;
+      liveBytes += (OPERATION_HEADER_BYTES + valueEnd - keyStart + NODE_INTS * 4) * weight;
     }
-    return { keys, examined };
+    return Math.max(0, this.#arenaUsed + this.#count * NODE_INTS * 4 - liveBytes);
   }
 
   /**
@@ -314,10 +296,7 @@ export class Memtable {
     const weight = this.#count / samples;
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
-      // Vary the distance between samples. If two kinds of keys alternate, a fixed distance could sample only
-      // one kind.
-      const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
-      this.#data.read(entry, (1 + Math.floor((i + offset) * weight)) * NODE_INTS);
+      this.#data.read(entry, this.#sampledNode(i, samples));
       const isInside = compareEntryKey(entry, gte) >= 0 && compareEntryKey(entry, lt) < 0;
       if (isInside && entry.sequence >= coveringSequence) addEntry(sum, entry, weight);
     }
@@ -352,6 +331,14 @@ export class Memtable {
     if (this.#sorted !== undefined) return new NodeCursor(this.#data, this.#sorted);
     this.#list.update(this.#count);
     return new NodeCursor(this.#data, this.#list);
+  }
+
+  /** The node of sample `i`, if `samples` are spread over all nodes. */
+  #sampledNode(i: number, samples: number): number {
+    // Vary the distance between samples. If two kinds of keys alternate, a fixed distance could sample only
+    // one kind.
+    const offset = samples === this.#count ? 0 : (i * GOLDEN_RATIO) % 1;
+    return (1 + Math.floor((i + offset) * (this.#count / samples))) * NODE_INTS;
   }
 
   /**

@@ -124,6 +124,37 @@ export class TableReader {
   }
 
   /**
+   * Yields the entry that occupies each of the ascending `offsets` of the file, so a long entry is found more
+   * often than a short one. An entry is borrowed until the next one. Read nothing else from the table
+   * meanwhile.
+   */
+  *entriesAt(offsets: readonly number[]): Generator<Entry> {
+    const { topIndex } = this.#blocks;
+    const data = this.#data;
+    const bytesOf = ({ keyStart, keyEnd, valueStart, valueEnd }: Entry): number =>
+      1 + keyEnd - keyStart + valueEnd - valueStart;
+    let blockAt = -1;
+    let blockBytes = 0;
+    for (const offset of topIndex.count === 0 ? [] : offsets) {
+      // A partition follows its data blocks. An offset within it counts for the last of them.
+      const partitionNumber = Math.min(topIndex.countUpTo(offset), topIndex.count - 1);
+      const partition = this.#blocks.partition(partitionNumber, "normal");
+      const number = Math.max(0, partition.index.countUpTo(offset) - 1);
+      const pointer = partition.index.pointer(number);
+      if (pointer.offset !== blockAt) {
+        data.reset(this.#blocks.block(partitionNumber, partition, number));
+        blockAt = pointer.offset;
+        blockBytes = 0;
+        for (data.seekToFirst(); data.valid; data.next()) blockBytes += bytesOf(data.entry);
+      }
+      // The block may be compressed, so scale the offset to the lengths of its entries.
+      let rest = ((Math.abs(offset - blockAt) % pointer.length) / pointer.length) * blockBytes;
+      for (data.seekToFirst(); rest >= bytesOf(data.entry); data.next()) rest -= bytesOf(data.entry);
+      yield data.entry;
+    }
+  }
+
+  /**
    * The table's range tombstones in any order; borrowed. Read with the first call, then kept. Throws
    * `CORRUPT` or `FileError`.
    */
