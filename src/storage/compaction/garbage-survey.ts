@@ -44,6 +44,12 @@ export interface Garbage {
   readonly afterFlush: number;
 }
 
+/** How much of a garbage sample counts, from 0 to 1. Expired values count as deleted. */
+export interface GarbageWeights {
+  readonly deleted: number;
+  readonly overwritten: number;
+}
+
 interface TableVersion extends Version {
   readonly table: number;
 }
@@ -98,27 +104,32 @@ export class GarbageSurvey {
     requestStop(this.#stop);
   }
 
-  /** The garbage in the surveyed tables that no snapshot needs. It reads nothing from the disk. */
-  garbage(countsOverwrites: boolean): Garbage {
+  /** The weighted garbage in the surveyed tables that no snapshot needs. It reads nothing from the disk. */
+  garbage({ deleted, overwritten }: GarbageWeights): Garbage {
     const { now, afterFlush: flushTime } = this.#host.times();
     const memtable = this.#host.memtable();
     const stripes = new Stripes(this.#host.snapshots());
     const byTable = new Map<number, number>();
     let afterFlush = 0;
     for (const { table, sample, newer } of this.#keys) {
-      const hides = (version: Version | undefined, time: number): boolean =>
-        version !== undefined &&
-        (countsOverwrites || version.goneAt <= time) &&
-        stripes.of(version.sequence) === stripes.of(sample.sequence);
-      const remover = sample.goneAt <= now ? table : newer.find((version) => hides(version, now))?.table;
-      if (remover !== undefined) {
-        byTable.set(remover, (byTable.get(remover) ?? 0) + this.#spacing);
+      const hides = ({ sequence }: Version): boolean => stripes.of(sequence) === stripes.of(sample.sequence);
+      const bytesAt = (time: number, hiding: readonly Version[]): number => {
+        if ([sample, ...hiding].some(({ goneAt }) => goneAt <= time)) return deleted * this.#spacing;
+        return hiding.length > 0 ? overwritten * this.#spacing : 0;
+      };
+      const inTables = newer.filter(hides);
+      const bytes = bytesAt(now, inTables);
+      if (bytes > 0) {
+        const remover = sample.goneAt <= now ? table : inTables[0]!.table;
+        byTable.set(remover, (byTable.get(remover) ?? 0) + bytes);
         continue;
       }
       const { entry, coveringSequence } = memtable.newest(sample.key);
-      const versions = [...newer, versionOf(entry, coveringSequence)];
-      if (sample.goneAt <= flushTime || versions.some((version) => hides(version, flushTime)))
-        afterFlush += this.#spacing;
+      const newest = versionOf(entry, coveringSequence);
+      afterFlush += bytesAt(
+        flushTime,
+        newest !== undefined && hides(newest) ? [...inTables, newest] : inTables,
+      );
     }
     return { byTable, afterFlush };
   }

@@ -9,7 +9,7 @@
 import type { Clock, Timer } from "../../env/env.ts";
 import { bytesOf, type TableMeta } from "../manifest/manifest.ts";
 import { type CompactionLimits, IDLE_SHARE } from "./compaction-policy.ts";
-import { type Garbage, GarbageSurvey, type SurveyHost } from "./garbage-survey.ts";
+import { type Garbage, GarbageSurvey, type GarbageWeights, type SurveyHost } from "./garbage-survey.ts";
 import { isStopped } from "./job-control.ts";
 import { levelTargets } from "./level-targets.ts";
 
@@ -33,13 +33,16 @@ export interface GarbageTimerHost extends SurveyHost {
 
 /** The number of samples that stand for `garbageBytesMin` in a small store. */
 const SAMPLES_PER_MIN = 16;
-/** A store is busy if it receives this fraction of a memtable during one delay. */
-const BUSY_MEMTABLES = 1 / 2;
+const IDLE: GarbageWeights = { deleted: 1, overwritten: 1 };
 /**
- * A store is idle if it receives at most this fraction of `garbageBytesMin` during one delay. Only then do
- * overwritten values count. Under a steady load, early merges for them would multiply the bytes written.
+ * The more a store receives during one delay, as a fraction of a memtable, the less its garbage counts. Under
+ * a steady load, early merges would multiply the bytes written. Above the last load, the store is busy.
  */
-const IDLE_BYTES_SHARE = 1 / 4;
+const LOADS: readonly { readonly memtables: number; readonly weights: GarbageWeights }[] = [
+  { memtables: 1 / 8192, weights: IDLE },
+  { memtables: 1 / 128, weights: { deleted: 1, overwritten: 1 / 4 } },
+  { memtables: 1 / 2, weights: { deleted: 1 / 4, overwritten: 0 } },
+];
 /** In a store of more tables than this, a table has so few samples that its garbage may go unnoticed. */
 const WELL_SAMPLED_TABLES_MAX = 128;
 
@@ -88,13 +91,13 @@ export class GarbageTimer {
   }
 
   #check(): void {
-    const { memtableBytes, garbageBytesMin } = this.#limits;
-    const isBusy = this.#writtenBytes >= BUSY_MEMTABLES * memtableBytes || this.#host.isFlushing();
-    const isIdle = this.#writtenBytes <= IDLE_BYTES_SHARE * garbageBytesMin;
-    if (isBusy || !isIdle || this.#isSweeping) this.start();
-    if (isBusy || this.#isSweeping) return;
+    const written = this.#writtenBytes / this.#limits.memtableBytes;
+    const weights = LOADS.find(({ memtables }) => written <= memtables)?.weights;
+    const mustWait = weights === undefined || this.#isSweeping || this.#host.isFlushing();
+    if (mustWait || weights !== IDLE) this.start();
+    if (mustWait) return;
     this.#isSweeping = true;
-    this.#sweep(isIdle)
+    this.#sweep(weights)
       .catch((error) => {
         if (!this.#stopped && !isStopped(error)) this.#host.fail(error);
       })
@@ -103,14 +106,14 @@ export class GarbageTimer {
       });
   }
 
-  async #sweep(isIdle: boolean): Promise<void> {
+  async #sweep(weights: GarbageWeights): Promise<void> {
     const host = this.#host;
     const tables = host.levels.metas;
-    let garbage = await this.#measure(isIdle);
+    let garbage = await this.#measure(weights);
     if (this.#stopped) return;
-    if (this.#isFlushWorthwhile(garbage, isIdle)) {
+    if (this.#isFlushWorthwhile(garbage, weights)) {
       await host.flush();
-      garbage = await this.#measure(isIdle);
+      garbage = await this.#measure(weights);
     }
     if (garbage.byTable.size > 0) await host.removeGarbage(garbage.byTable);
     if (host.levels.metas === tables) return;
@@ -119,10 +122,10 @@ export class GarbageTimer {
     if (this.#mayHaveMissed(garbage, tables.flat())) this.#survey.redraw();
   }
 
-  async #measure(isIdle: boolean): Promise<Garbage> {
+  async #measure(weights: GarbageWeights): Promise<Garbage> {
     if (!this.#stopped) this.#surveying = this.#survey.update();
     await this.#surveying;
-    return this.#survey.garbage(isIdle);
+    return this.#survey.garbage(weights);
   }
 
   /** Whether so many samples were garbage that the tables without samples probably have much garbage too. */
@@ -138,11 +141,13 @@ export class GarbageTimer {
    * Whether a flush would free enough space, in tables and in the log. Freeing the space may mean rewriting
    * the whole level that level 0 is merged into, so the threshold grows with that level's size.
    */
-  #isFlushWorthwhile({ afterFlush }: Garbage, isIdle: boolean): boolean {
+  #isFlushWorthwhile({ afterFlush }: Garbage, weights: GarbageWeights): boolean {
     const host = this.#host;
     const { garbageShare, garbageBytesMin } = this.#limits;
     const { base, bytes } = levelTargets(host.levels.metas, this.#limits);
     const least = Math.max(1, garbageBytesMin, garbageShare * IDLE_SHARE * bytes[base]!);
-    return afterFlush + (isIdle ? host.memtable().garbageBytes(host.times().afterFlush) : 0) >= least;
+    return (
+      afterFlush + (weights === IDLE ? host.memtable().garbageBytes(host.times().afterFlush) : 0) >= least
+    );
   }
 }
