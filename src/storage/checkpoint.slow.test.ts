@@ -128,7 +128,9 @@ test("writes and compactions continue while tables are linked, and remove none o
     nowMs: () => system.nowMs(),
     wallMs: () => system.wallMs(),
     endOfTurn: (callback) => system.endOfTurn(callback),
-    timer: (_delayMs, callback) => {
+    timer: (delayMs, callback) => {
+      // A timer with a delay is the garbage timer, and not a pause of the checkpoint.
+      if (delayMs > 0) return system.timer(delayMs, callback);
       pauses++;
       const work = between?.() ?? Promise.resolve();
       between = undefined;
