@@ -47,7 +47,9 @@ export class Eviction {
   next(): Choice | undefined {
     const due = this.#due();
     if (this.#choice === undefined || !due.includes(this.#choice.limited)) {
-      const limited = due[this.#rounds % due.length]!;
+      const limited = due[this.#rounds % due.length];
+      // The metadata may have become too old since `isDue`.
+      if (limited === undefined) return undefined;
       const victims = limited.chooseVictims();
       this.#choice = victims && { limited, victims };
     }
