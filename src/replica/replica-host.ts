@@ -487,7 +487,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#isApplying = true;
     const appliedAtMs = env.clock.nowMs();
     for (const replica of advanced) replica.applyCommitted(appliedAtMs);
-    buffer.commit();
+    buffer.endTurn();
     this.#isApplying = false;
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();

@@ -36,6 +36,9 @@ export class ApplyBuffer {
   readonly disk: DiskReads | undefined;
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
+  #turnWrites = 0;
+  /** The writes of the last turn, plus half of those of the turn before it, and so on. */
+  #recentWrites = 0;
 
   constructor(engine: Engine, pageCacheBytes = DEFAULT_PAGE_CACHE_BYTES) {
     this.#engine = engine;
@@ -85,8 +88,25 @@ export class ApplyBuffer {
    */
   commit(): void {
     if (this.#batch.count === 0) return;
+    this.#turnWrites += this.#batch.count;
     this.#engine.writeUnlogged(this.#batch);
     this.#batch.clear();
+  }
+
+  /** To be called once in each turn of the event loop, after its entries are applied. */
+  endTurn(): void {
+    this.commit();
+    this.#recentWrites = Math.floor(this.#recentWrites / 2) + this.#turnWrites;
+    this.#turnWrites = 0;
+  }
+
+  /**
+   * Sorts a slice of the memtables, and returns whether they are fully sorted. Besides `entriesMax`, the
+   * slice has as many entries as the latest turns have written. So the sorting catches up under any load.
+   */
+  prepareScan(entriesMax: number): boolean {
+    this.commit();
+    return this.#engine.prepareScan(entriesMax + this.#recentWrites);
   }
 
   /** Writes the resident pages and the batch to the engine, which then has everything that was applied. */
@@ -108,14 +128,7 @@ export class ApplyBuffer {
   /** Commits the batch and returns the engine, which then has all writes except edits of cached pages. */
   reader(): Pick<
     Engine,
-    | "estimate"
-    | "getEntry"
-    | "getEntryAtOnce"
-    | "iterate"
-    | "prepareScan"
-    | "randomKey"
-    | "trace"
-    | "snapshot"
+    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "randomKey" | "trace" | "snapshot"
   > {
     this.commit();
     return this.#engine;

@@ -359,12 +359,9 @@ export class GroupData {
     return Math.max(written, FIRST_REVISION, this.reads?.lastRead(shard, keyspace, key, this.revision) ?? 0);
   }
 
-  /**
-   * Sorts up to `entriesMax` new entries of each memtable, ahead of a scan. Returns whether the memtables are
-   * now fully sorted.
-   */
+  /** See `ApplyBuffer.prepareScan`. */
   prepareScan(entriesMax: number): boolean {
-    return this.#buffer.reader().prepareScan(entriesMax);
+    return this.#buffer.prepareScan(entriesMax);
   }
 
   /** Iterates over the engine keys from `start` to `end` (excluded) at the log time `now`. */
