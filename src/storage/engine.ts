@@ -118,8 +118,8 @@ export interface PlainIterator extends Disposable {
   readonly valueStart: number;
   readonly valueEnd: number;
   /**
-   * `next` returned false because of `ScanRange.deletedKeysMax`. Another iterator skips the deleted keys that
-   * this one has stepped over, so it gets further.
+   * `next` returned false because of `ScanRange.deletedKeysMax`. `key` is then the last deleted key that the
+   * iterator has passed, at which another one can continue.
    */
   readonly isInterrupted: boolean;
   /**

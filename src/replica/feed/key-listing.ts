@@ -114,7 +114,6 @@ function list(
   let keys = 0;
   for (let shard = Math.max(from.shard, shards.first); shard < shards.end; shard++) {
     // A cursor must not reach keys outside of the filter, which is what permissions are checked for.
-    let last: Uint8Array | undefined;
     const start = shard === from.shard && compareBytes(from.key, first) > 0 ? from.key : first;
     using iterator = deps.data.iterate(
       shardId(shard),
@@ -131,10 +130,8 @@ function list(
       if (keys++ === PAGE_KEYS_MAX || yields || writer.length >= deps.feedSizes.pageBytes)
         return { shard, key };
       if (!hasExpired(endOf(iterator), logMs)) encodeKey(writer, key, iterator, now);
-      last = key;
     }
-    const rest = last === undefined ? start : keyAfter(last);
-    if (iterator.isInterrupted && rest !== undefined) return { shard, key: rest };
+    if (iterator.isInterrupted) return { shard, key: iterator.key.slice(prefixBytesOf(keyspace)) };
   }
   return undefined;
 }

@@ -155,6 +155,7 @@ export class Victims {
       if (isSweep) this.#sweptKey = row.keyBytes.slice(row.keyStart, row.keyEnd);
       if (!continues) return false;
     }
+    if (isSweep && row.isInterrupted) this.#sweptKey = row.key.slice();
     return !row.isInterrupted;
   }
 

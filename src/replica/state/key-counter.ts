@@ -138,7 +138,10 @@ export class KeyCounter {
       this.change(this.#lastKey, entry, 1);
       if (!spend(budget, entry)) return;
     }
-    if (entry.isInterrupted) return;
+    if (entry.isInterrupted) {
+      this.#lastKey = entry.key.slice(prefixBytes);
+      return;
+    }
     if (entry.shouldYield) budget.entries = 0;
     this.isComplete = true;
   }
@@ -158,12 +161,20 @@ export class KeyCounter {
         this.#withExpiringFields === 0 ? deadline : endOf(engine.getEntry(this.#engineKey(key))!),
         1,
       );
-      this.#nextRow = { deadline, key: concatBytes([key, ZERO]) };
+      this.#passRow(row);
       if (!spend(budget, row)) return "paused";
     }
-    if (row.isInterrupted) return "paused";
+    if (row.isInterrupted) {
+      this.#passRow(row);
+      return "paused";
+    }
     this.#nextRow = { deadline: untilMs + 1, key: NO_KEY };
     return "done";
+  }
+
+  #passRow(row: EngineIterator): void {
+    const { deadline, key } = parseExpiryRow(row.key, this.#keyspace);
+    this.#nextRow = { deadline, key: concatBytes([key, ZERO]) };
   }
 
   #noteEnd(endMs: number, sign: 1 | -1): void {

@@ -193,7 +193,7 @@ export class RangeIterator implements EngineIterator {
     this.valueBytes = NO_BYTES;
     this.valueStart = 0;
     this.valueEnd = 0;
-    this.keyEnd = 0;
+    if (!this.isInterrupted) this.keyEnd = 0;
   }
 
   [Symbol.dispose](): void {
