@@ -91,6 +91,26 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   await engine.close();
 });
 
+test("a scan over deleted keys ends although writes keep cutting the engine's empty spans", async () => {
+  const keyAt = (keys: EngineKeys, n: number) => keys.of(SHARD, undefined, utf8(`key${n + 100_000}`));
+  const { engine, reads, answers } = await leaderWithScan(1, (batch, keys) => {
+    for (let n = 0; n < 32_000; n++) batch.delete(keyAt(keys, n));
+  });
+  const keys = new EngineKeys();
+  reads.serve(0, { bytesLeft: 0 }, () => undefined);
+  for (let turn = 0; turn < 70 && reads.hasPostponed; turn++) {
+    reads.servePostponed(0, { bytesLeft: 0 }, () => undefined);
+    const batch = engine.newBatch();
+    for (let n = 0; n < 32_000; n += 32) {
+      batch.put(keyAt(keys, n), utf8("value"));
+      batch.delete(keyAt(keys, n));
+    }
+    engine.writeUnlogged(batch);
+  }
+  expect(answers).toEqual([{ kind: "entries", entries: [], more: false }]);
+  await engine.close();
+});
+
 test("a scan ends although each entry that moves the log time comes with the next lock", async () => {
   const { engine, machine, reads, answers } = await leaderWithScan(9, (batch, keys) =>
     batch.put(keys.of(SHARD, undefined, utf8("overdue")), utf8("value"), 5),

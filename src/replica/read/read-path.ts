@@ -55,6 +55,8 @@ interface PostponedRead {
   readonly isStale: boolean;
   /** The number of turns for which this scan has waited for the engine to sort its memtables. */
   readonly preparations?: number;
+  /** How often in a row deleted keys have interrupted this scan, so that it had to begin again. */
+  readonly restarts?: number;
 }
 
 /**
@@ -75,6 +77,11 @@ interface ParkedRead extends ParkedRequest {
  * the rest at once, because a steady stream of writes could otherwise delay the scan forever.
  */
 const PREPARATIONS_MAX = 256;
+/**
+ * A restarted scan skips the deleted keys that the engine remembers, but writes can make the engine forget
+ * them. So the keys that the scan may pass in a turn double after this many restarts.
+ */
+const RESTARTS_PER_DOUBLING = 32;
 
 /**
  * When a read needs the disk, the next reads probably do too. So the fast path, `answerAtOnce`, is then
@@ -340,7 +347,7 @@ export class ReadPath {
   servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
-    const { read, checksClockExpiry, isStale, preparations = 0 } = postponed;
+    const { read, checksClockExpiry, isStale, preparations = 0, restarts = 0 } = postponed;
     if (
       isScan(read.request) &&
       preparations < PREPARATIONS_MAX &&
@@ -352,7 +359,8 @@ export class ReadPath {
     }
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
-    const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, SKIPPED_KEYS_PER_TURN);
+    const skipsMax = SKIPPED_KEYS_PER_TURN * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
+    const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, skipsMax);
     if (this.#deps.disk?.shouldYield) turn.bytesLeft = 0;
     const request =
       response?.kind === "entries" && read.request.kind === "scan"
@@ -366,7 +374,11 @@ export class ReadPath {
       this.#park(postponed);
     } else if (request !== undefined) {
       turn.bytesLeft = 0;
-      this.#postponed.push({ ...postponed, read: { ...read, request } });
+      this.#postponed.push({
+        ...postponed,
+        read: { ...read, request },
+        restarts: request === read.request ? restarts + 1 : 0,
+      });
     } else {
       turn.bytesLeft -= costOf(response);
       this.#answer(read, response, nowMs);
