@@ -11,7 +11,10 @@ import type { Scope } from "./translation.ts";
 
 /** What a command can use besides its transaction. Few commands need it. */
 export interface Environment extends Scope, Blocking {
-  readonly node: Scope["node"] & { readonly features: Features; info(sections: Arguments): string };
+  readonly node: Scope["node"] & {
+    readonly features: Features;
+    info(sections: Arguments, database: string | undefined): string;
+  };
   /**
    * The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level
    * 3.

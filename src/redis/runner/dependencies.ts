@@ -41,7 +41,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   monitor(command: Command, args: Arguments, database: string): void;
   isMonitored(): boolean;
   receiversOf(message: PublishedMessage): number;
-  info(sections: Arguments): string;
+  info(sections: Arguments, database: string | undefined): string;
   /**
    * Converts an exception to an error response, and logs the exception if it is unexpected. An exception that
    * must stop the node is thrown again.

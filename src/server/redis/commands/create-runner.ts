@@ -63,7 +63,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,
     receiversOf: ({ topic, channel }) => subscriptions.receiversOf(topic, channel),
-    info: (sections) => currentInfo(server, sections),
+    info: (sections, database) => currentInfo(server, sections, database),
     failureResponse: (error) => failureResponse(error, log),
   });
 }

@@ -6,6 +6,8 @@ import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { limitOfDatabase } from "./database-limit.ts";
+import { ownStatus } from "./server-commands.ts";
 
 export const CONFIG_COMMAND: CommandRow = {
   name: "config",
@@ -60,13 +62,20 @@ function get(context: CommandContext, args: Arguments, position: number): void {
     const text = utf8(name);
     return patterns.some((pattern) => globMatches(pattern, text, context.server.work));
   });
+  const ofDatabase = found.some(([name]) => name.startsWith("maxmemory")) ? limitSettings(context) : {};
   const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, value] of found) {
     writer.text(name);
-    writer.text(value);
+    writer.text(ofDatabase[name] ?? value);
   }
   context.end(position);
+}
+
+/** The size limit of the connection's database hides what CONFIG SET has stored, which has no effect. */
+function limitSettings({ server, database }: CommandContext): Readonly<Record<string, string>> {
+  const limit = limitOfDatabase(ownStatus(server), server.shards, database?.name);
+  return limit === undefined ? {} : { maxmemory: String(limit.maxmemory), "maxmemory-policy": limit.policy };
 }
 
 function set(context: CommandContext, args: Arguments, position: number): void {

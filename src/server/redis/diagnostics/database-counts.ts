@@ -1,9 +1,13 @@
+import type { Keyspace } from "../../../../protocol/messages.ts";
+
 /** How many keys each database has, as commands see it. `key-counts.ts` counts them. */
 export interface DatabaseCounts {
   /** The result of the last count. */
   readonly cached: readonly DatabaseCount[];
   /** The current counts, or the last ones while counting is slow. */
   latest(): Promise<readonly DatabaseCount[]>;
+  /** The size of a whole database with a size limit, or `undefined` if a replica does not answer soon. */
+  bytesOf(database: Keyspace | undefined): Promise<number | undefined>;
 }
 
 /** A database with keys. */

@@ -6,6 +6,7 @@ import type { ServerContext } from "../context.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { percentile } from "./command-times.ts";
 import type { DatabaseCount } from "./database-counts.ts";
+import type { DatabaseLimit } from "./database-limit.ts";
 
 /** Sections that INFO shows only if they are asked for. */
 const ON_REQUEST = ["Commandstats", "Latencystats"];
@@ -16,15 +17,17 @@ type Field = readonly [name: string, value: string | number];
 /**
  * The reply of INFO. A field with Redis' name has Redis' meaning; what has no counterpart here is left out.
  * `sections`: the names of the wanted ones in lower case; none for all. `status`: `undefined` while the node
- * loads.
+ * loads. `limit`: that of the connection's database.
  */
 export function infoText(
   status: NodeStatus | undefined,
   asker: InfoAsker,
   databases: readonly DatabaseCount[],
   sections: readonly string[],
+  limit?: DatabaseLimit,
 ): string {
-  const all = status === undefined ? sectionsWhileLoading(asker) : allSections(status, asker, databases);
+  const all =
+    status === undefined ? sectionsWhileLoading(asker) : allSections(status, asker, databases, limit);
   return all
     .filter(([name]) => isWanted(name, sections))
     .map(
@@ -88,11 +91,14 @@ function allSections(
   status: NodeStatus,
   asker: InfoAsker,
   databases: readonly DatabaseCount[],
+  limit: DatabaseLimit | undefined,
 ): readonly Section[] {
   const { server } = asker;
   const { requests, memory, storage, shards, peers } = status;
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
-  const peak = memoryPeakBytes(server, status);
+  // Dashboards divide `used_memory` by `maxmemory`, so both must measure the same thing.
+  const { usedBytes = memory.heapBytes, maxmemory = 0, policy = "noeviction" } = limit ?? {};
+  const peak = Math.max(usedBytes, memoryPeakBytes(server, status));
   const clients = [...server.connections()];
   const processor = process.cpuUsage();
   const held = shards.filter(({ shard }) => shard >= 0);
@@ -131,8 +137,8 @@ function allSections(
     [
       "Memory",
       [
-        ["used_memory", memory.heapBytes],
-        ["used_memory_human", human(memory.heapBytes)],
+        ["used_memory", usedBytes],
+        ["used_memory_human", human(usedBytes)],
         ["used_memory_peak", peak],
         ["used_memory_peak_human", human(peak)],
         ["used_memory_rss", memory.residentBytes],
@@ -141,9 +147,10 @@ function allSections(
         ["total_system_memory", totalmem()],
         ["total_system_memory_human", human(totalmem())],
         ["number_of_cached_scripts", server.scripts.size],
-        ["maxmemory", 0],
-        ["maxmemory_human", "0B"],
-        ["maxmemory_policy", "noeviction"],
+        ["maxmemory", maxmemory],
+        ["maxmemory_human", human(maxmemory)],
+        ["maxmemory_policy", policy],
+        ["flotilla_heap_bytes", memory.heapBytes],
       ],
     ],
     [

@@ -4,6 +4,7 @@ import type { Counted } from "../../../../protocol/client/count-messages.ts";
 import type { Routing } from "../../../../protocol/client/request-handler.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace, KeyValue } from "../../../../protocol/messages.ts";
+import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import type { ScanPage } from "../../../data/transaction.ts";
 import type { Log } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
@@ -73,6 +74,16 @@ export class KeyCounts implements DatabaseCounts {
     return this.#counts;
   }
 
+  async bytesOf(database: Keyspace | undefined): Promise<number | undefined> {
+    const { clock, cluster } = this.#server;
+    const ranges = cluster.groupsOf(database).rangesOf(new DatabaseScope(this.#server, database).shards());
+    const late = Promise.withResolvers<undefined>();
+    const timer = clock.timer(WAIT_MS, () => late.resolve(undefined));
+    const estimate = await Promise.race([this.#estimate(ranges, database), late.promise]);
+    timer.cancel();
+    return estimate?.bytes;
+  }
+
   /** A pass in progress may have missed the caller's writes, so another one follows it. */
   #newCount(): Promise<void> {
     if (this.#counting === undefined) {
@@ -102,19 +113,30 @@ export class KeyCounts implements DatabaseCounts {
   }
 
   async #databases(): Promise<readonly DatabaseCount[]> {
-    const counts = [await this.#count("0", undefined)];
     const databases = await this.#ask(
       { kind: "listKeyspaces", consistency: "stale", forwarded: false },
       (response) =>
         response.kind === "keyspaces" ? response.keyspaces.filter(({ name }) => isDatabase(name)) : [],
     );
-    for (const database of databases) counts.push(await this.#count(database.name, database));
+    const estimates = new Map<Keyspace | undefined, Estimate | undefined>();
+    for (const keyspace of [undefined, ...databases]) {
+      const ranges = new DatabaseScope(this.#server, keyspace).listedRanges();
+      estimates.set(keyspace, ranges && (await this.#estimate(ranges, keyspace)));
+    }
+    // The scans may take longer than INFO waits. Until they end, estimates stand in for missing databases.
+    this.#counts = [...estimates].flatMap(([keyspace, estimate]) => {
+      const database = keyspace?.name ?? "0";
+      const { keys = 0, expiring = 0 } = estimate ?? {};
+      const standIn = keys > 0 ? [{ database, keys, expiring, averageTtlMs: 0, withExpiringFields: 0 }] : [];
+      return this.#counts.find((count) => count.database === database) ?? standIn;
+    });
+    const counts: DatabaseCount[] = [];
+    for (const [keyspace, estimate] of estimates) counts.push(await this.#count(keyspace, estimate));
     return counts.filter(({ keys }) => keys > 0);
   }
 
-  async #count(database: string, keyspace: Keyspace | undefined): Promise<DatabaseCount> {
+  async #count(keyspace: Keyspace | undefined, estimate: Estimate | undefined): Promise<DatabaseCount> {
     const scope = new DatabaseScope(this.#server, keyspace);
-    const estimate = await this.#estimate(scope, keyspace);
     const sample = new Sample();
     const hashes = new Sample();
     const share = await this.#scan(scope.listedShards(), keyspace, scanLimit(estimate), ({ key, type }) => {
@@ -138,7 +160,7 @@ export class KeyCounts implements DatabaseCounts {
     let withExpiringFields = 0;
     for (const { key } of hashes.kept) if (await this.#hasExpiringFields(key, keyspace)) withExpiringFields++;
     return {
-      database,
+      database: keyspace?.name ?? "0",
       keys,
       expiring: Math.min(keys, known?.expiring ?? sample.extrapolate(expiring * scale)),
       averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
@@ -146,13 +168,11 @@ export class KeyCounts implements DatabaseCounts {
     };
   }
 
-  /**
-   * From counters, or else from the engines. `undefined`: the database is leaderless, or a replica cannot be
-   * asked.
-   */
-  async #estimate(scope: DatabaseScope, keyspace: Keyspace | undefined): Promise<Estimate | undefined> {
-    const ranges = scope.listedRanges();
-    if (ranges === undefined) return undefined;
+  /** From counters, or else from the engines. `undefined`: a replica cannot be asked. */
+  async #estimate(
+    ranges: readonly ShardRange[],
+    keyspace: Keyspace | undefined,
+  ): Promise<Estimate | undefined> {
     // Other nodes may not know the request yet.
     const routing = this.#server.features.isActive("keyCounters") ? "forward" : "redirect";
     const sum = { keys: 0, expiring: 0, bytes: 0 };

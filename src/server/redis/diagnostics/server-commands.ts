@@ -8,6 +8,7 @@ import { errorText } from "../../../redis/errors.ts";
 import type { Scope, Translation } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
+import { limitOfDatabase } from "./database-limit.ts";
 import { infoText, isWanted } from "./info-text.ts";
 import { statusText } from "./status-text.ts";
 
@@ -23,7 +24,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     followsWrites: true,
     run: info,
     feature: "effects",
-    execute: (_transaction, args, reply, { node }) => reply.verbatim(node.info(args.slice(1))),
+    execute: (_transaction, args, reply, { node, database }) =>
+      reply.verbatim(node.info(args.slice(1), database)),
   },
   {
     name: "role",
@@ -100,8 +102,14 @@ function time(_args: Arguments, { node }: Scope): Translation {
 const sectionName = (section: Uint8Array): string => fromUtf8(section).toLowerCase();
 
 /** INFO for a transaction, which cannot wait for new key counts. */
-export function currentInfo(server: ServerContext, sections: Arguments): string {
-  return infoText(ownStatus(server), { server }, server.keyCounts.cached, sections.map(sectionName));
+export function currentInfo(
+  server: ServerContext,
+  sections: Arguments,
+  database: string | undefined,
+): string {
+  const status = ownStatus(server);
+  const limit = limitOfDatabase(status, server.shards, database);
+  return infoText(status, { server }, server.keyCounts.cached, sections.map(sectionName), limit);
 }
 
 /** A node reports its own status synchronously. `undefined`: it is loading or stopping. */
@@ -123,38 +131,28 @@ async function info(context: CommandContext, args: Arguments, position: number):
     return;
   }
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
+  const { database } = context;
   const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
-  replyWithStatus(context, position, "node", (response) => {
-    if (response.kind !== "nodeStatus") return undefined;
-    const text = infoText(response.status, context, databases, sections);
-    return hidesRole ? text.replace("role:master\r\n", "") : text;
+  const response = await askForStatus(server, "node");
+  if (response.kind !== "nodeStatus") return context.error(position, errorText(response));
+  let limit = limitOfDatabase(response.status, server.shards, database?.name);
+  if (limit !== undefined && isWanted("Memory", sections))
+    limit = { ...limit, usedBytes: (await server.keyCounts.bytesOf(database)) ?? limit.usedBytes };
+  const text = infoText(response.status, context, databases, sections, limit);
+  context.begin(position).verbatim(hidesRole ? text.replace("role:master\r\n", "") : text);
+  context.end(position);
+}
+
+async function status(context: CommandContext, _args: Arguments, position: number): Promise<void> {
+  const response = await askForStatus(context.server, "cluster");
+  if (response.kind !== "clusterStatus") return context.error(position, errorText(response));
+  context.begin(position).verbatim(statusText(response.status));
+  context.end(position);
+}
+
+function askForStatus({ handler }: ServerContext, scope: "node" | "cluster"): Promise<ClientResponse> {
+  return new Promise((resolve) => {
+    const sink: ReplySink = { reply: (_requestId, response) => resolve(response) };
+    handler.execute({ kind: "status", scope }, sink, 0, "forward");
   });
-}
-
-function status(context: CommandContext, _args: Arguments, position: number): void {
-  replyWithStatus(context, position, "cluster", (response) =>
-    response.kind === "clusterStatus" ? statusText(response.status) : undefined,
-  );
-}
-
-/**
- * Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a
- * status.
- */
-function replyWithStatus(
-  context: CommandContext,
-  position: number,
-  scope: "node" | "cluster",
-  render: (response: ClientResponse) => string | undefined,
-): void {
-  const sink: ReplySink = {
-    reply: (_requestId, response) => {
-      const text = render(response);
-      const writer = context.begin(position);
-      if (text === undefined) writer.error(errorText(response));
-      else writer.verbatim(text);
-      context.end(position);
-    },
-  };
-  context.server.handler.execute({ kind: "status", scope }, sink, 0, "forward");
 }
