@@ -85,7 +85,10 @@ function copy(transaction: Transaction, args: Arguments, reply: Reply, environme
   const [, from, to] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (equalBytes(from, to)) throw new CommandError(SAME_OBJECTS);
   const copies = transaction.get(from) !== undefined && (replaces || transaction.get(to) === undefined);
-  if (copies) copyKey(transaction, from, to);
+  if (copies) {
+    transaction.touch(from);
+    copyKey(transaction, from, to);
+  }
   reply.integer(Number(copies));
 }
 

@@ -41,6 +41,7 @@ export function lookUp(
   const key = keyFor(pattern, element);
   const entry = key && transaction.get(key);
   if (entry === undefined) return undefined;
+  transaction.touch(key!);
   if (pattern.field === undefined) return entry.isCollection ? undefined : entry.value;
   return typeOf(entry) === "hash" ? openHash(transaction, key!)!.get(pattern.field) : undefined;
 }

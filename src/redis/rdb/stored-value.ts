@@ -37,7 +37,10 @@ export function loadValue(
   const entry = transaction.get(key);
   if (entry === undefined) return undefined;
   const type = typeOf(entry);
-  if (type === "string") return { type, bytes: entry.value };
+  if (type === "string") {
+    transaction.touch(key);
+    return { type, bytes: entry.value };
+  }
   const collection = Collection.open(transaction, key, type)!;
   const { tree } = collection;
   if (collection.bytes > bytesMax) {

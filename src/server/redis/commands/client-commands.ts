@@ -101,7 +101,7 @@ export const CLIENT_COMMAND: CommandRow = {
       name: "no-touch",
       arity: 3,
       flags: ["noscript", "loading", "stale"],
-      summary: "Has no effect: Flotilla does not record when keys are read.",
+      summary: "Has no effect: in a database that evicts, the reads of every connection count as uses.",
       syntax: "(ON | OFF)",
       run: acceptSwitch,
     },
