@@ -85,9 +85,12 @@ export class FetchedKeys implements StoredKeys {
   exhausted: string | undefined;
   bytes = 0;
   /**
-   * By keyspace with a size limit: the least room among the groups from which the batch has fetched a key.
+   * By keyspace with a size limit: the least room among the groups from which the batch has fetched a key,
+   * except the full ones.
    */
   readonly #roomBytes = new Map<KeyspaceId | undefined, number>();
+  /** By keyspace: the shards of fetched keys whose groups are full. */
+  readonly #fullShards = new Map<KeyspaceId | undefined, Set<ShardId>>();
   /** The time of the batch, for scans. */
   #nowMs = 0;
   #timeChanges = 0;
@@ -125,13 +128,18 @@ export class FetchedKeys implements StoredKeys {
     return false;
   }
 
-  /** How many bytes the batch may add to a keyspace. 0: it is full. */
+  /** How many bytes the batch may add to a keyspace, outside its full shards. */
   roomIn(keyspace: KeyspaceId | undefined): number {
     return this.#roomBytes.get(keyspace) ?? Number.POSITIVE_INFINITY;
   }
 
-  noteRoom(keyspace: KeyspaceId | undefined, bytes: number): void {
-    this.#roomBytes.set(keyspace, Math.min(bytes, this.roomIn(keyspace)));
+  fullShardsIn(keyspace: KeyspaceId | undefined): ReadonlySet<ShardId> | undefined {
+    return this.#fullShards.get(keyspace);
+  }
+
+  noteRoom({ shard, keyspace }: Need, bytes: number): void {
+    if (bytes > 0) this.#roomBytes.set(keyspace, Math.min(bytes, this.roomIn(keyspace)));
+    else this.#fullShards.set(keyspace, (this.#fullShards.get(keyspace) ?? new Set()).add(shard));
   }
 
   has(need: Need): boolean {
@@ -156,7 +164,8 @@ export class FetchedKeys implements StoredKeys {
     if (hasFailed || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {
       const fetched = this.#keys.get(need);
-      return fetched !== undefined && fetched.entry === undefined && this.roomIn(need.keyspace) >= roomBytes;
+      if (fetched === undefined || fetched.entry !== undefined) return false;
+      return this.roomIn(need.keyspace) >= roomBytes && !this.fullShardsIn(need.keyspace)?.has(need.shard);
     });
   }
 

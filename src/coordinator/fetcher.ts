@@ -128,7 +128,7 @@ export class Fetcher {
       work.charge();
       if (response.remaining === 0 || response.takeNil()) return true;
       const found = FOUND.decode(response);
-      if (found.kind === "room") this.#keys.noteRoom(need.keyspace, found.bytes);
+      if (found.kind === "room") this.#keys.noteRoom(need, found.bytes);
       this.#keys.add(need, found.kind === "room" ? FOUND.decode(response) : found);
       return false;
     });

@@ -217,8 +217,10 @@ export class Runs {
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
-    if (roomBytes > 0) transaction.roomBytes = roomBytes;
-    else transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
+    transaction.roomBytes = roomBytes;
+    transaction.fullShards = this.#keys.fullShardsIn(request.keyspace);
+    if (transaction.fullShards !== undefined)
+      transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
     let response: WriteResponse | undefined;
     let bytes = 0;
     try {

@@ -78,6 +78,13 @@ export class WriteTransaction implements Transaction {
    * then refuses commands that may add data, and reports each refusal through the callback.
    */
   onRefusal: (() => void) | undefined;
+  /**
+   * The coordinator sets this with `onRefusal`, because only some groups may be full. A step is then refused
+   * only if it writes to one of these shards.
+   */
+  fullShards: ReadonlySet<ShardId> | undefined;
+  /** Whether `reserve` must refuse the current step if it has written to `fullShards`. */
+  #needsRoom = false;
   /** Set after `begin` if the keyspace has a size limit: the bytes that are left below the limit. */
   roomBytes = Number.POSITIVE_INFINITY;
   /**
@@ -157,6 +164,7 @@ export class WriteTransaction implements Transaction {
     this.keyspace = keyspace;
     this.#revision = revision;
     this.onRefusal = undefined;
+    this.fullShards = undefined;
     this.isReadOnlyCopy = false;
     this.roomBytes = Number.POSITIVE_INFINITY;
     this.#newIds = 0;
@@ -212,7 +220,9 @@ export class WriteTransaction implements Transaction {
   }
 
   get lacksRoom(): boolean {
-    return this.addedBytes >= this.roomBytes;
+    // In a full keyspace, the writes so far may have freed space, which shows only once they are applied.
+    const mayHaveFreed = this.onRefusal !== undefined && this.#overlay.mutations.length > this.#start;
+    return mayHaveFreed || this.addedBytes >= this.roomBytes;
   }
 
   get isFull(): boolean {
@@ -234,6 +244,10 @@ export class WriteTransaction implements Transaction {
 
   expectRoom(unlessShrunk = false): void {
     if (this.onRefusal === undefined) return;
+    if (this.fullShards !== undefined && !this.#writesToFullShard()) {
+      this.#needsRoom = true;
+      return;
+    }
     if (unlessShrunk && shrinksKeyspace(this.#overlay, this.#savepoint, this.#revision)) return;
     this.onRefusal();
     throw keyspaceFull();
@@ -448,6 +462,7 @@ export class WriteTransaction implements Transaction {
   }
 
   reserve(replyBytes: number): void {
+    if (this.#needsRoom) this.expectRoom();
     this.#replyBytes += replyBytes;
     if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) this.#compact();
   }
@@ -460,7 +475,17 @@ export class WriteTransaction implements Transaction {
     this.#log(mutation);
   }
 
+  #writesToFullShard(): boolean {
+    return this.#overlay.mutations
+      .slice(this.#savepoint)
+      .some(
+        ({ kind, shard }) =>
+          (kind === "put" || kind === "splice" || kind === "editPage") && this.fullShards!.has(shard),
+      );
+  }
+
   #resetSums(): void {
+    this.#needsRoom = false;
     this.#loggedBytes = 0;
     this.#editedBytes = 0;
     this.#pageBytes = 0;
