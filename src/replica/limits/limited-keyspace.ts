@@ -1,4 +1,7 @@
+import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import type { ClientRequest } from "../../../protocol/messages.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { Wait } from "../disk/parked.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -19,6 +22,11 @@ const COORDINATOR_SHARE = 0.02;
  * lowered, and the size falls.
  */
 const REFILLED_SHARE = 0.5;
+/**
+ * While there is no room, writes may still run if they fit into this share of what was evicted meanwhile. So
+ * small writes do not wait until one large value is paid for.
+ */
+const CREDIT_SHARE = 0.25;
 
 export const NO_ROOM = errorResponse(
   "UNAVAILABLE",
@@ -37,6 +45,12 @@ export class LimitedKeyspace {
   #pendingBytes: number;
   /** The size up to which writes may fill the keyspace while it is far above its budget. */
   #allowedBytes: number | undefined;
+  /** See `CREDIT_SHARE`. It is negative after a write has added more than its own size. */
+  #creditBytes = 0;
+  /** Whether the size has been within this limit, so that any excess comes from writes. */
+  #hasFitted = false;
+  /** For the writes that have met a full keyspace: the revision of the last write before them. */
+  readonly #awaited = new WeakMap<ClientRequest, number>();
   readonly #waiting = new Set<() => void>();
 
   /** `earlier`: the same keyspace before a change of the limits or a split. */
@@ -78,13 +92,35 @@ export class LimitedKeyspace {
     return this.roomBytes + COORDINATOR_SHARE * this.part.bytes;
   }
 
+  /**
+   * Whether a write that could add data must wait. In a full keyspace it waits for the writes before it,
+   * because they may have freed space.
+   */
+  holdsBack(request: ClientRequest): boolean {
+    if (!this.isFull) return this.roomBytes <= 0 && bytesOfRequest(request) > this.#creditBytes;
+    const awaited = this.#awaited.get(request) ?? this.#pending.at(-1)?.revision ?? 0;
+    if (awaited <= this.#data.revision) return false;
+    this.#awaited.set(request, awaited);
+    return true;
+  }
+
+  get creditBytes(): number {
+    return this.#creditBytes;
+  }
+
+  /** A write has added `bytes` although there was no room. */
+  spendCredit(bytes: number): void {
+    this.#creditBytes -= bytes;
+  }
+
   /** Returns whether all keys are counted. */
   count(budget: CountBudget): boolean {
     return this.#currentCounters().every((counter) => counter.count(budget));
   }
 
   /** The leader has executed a write. */
-  executed(revision: number, bytes: number): void {
+  executed(mutations: readonly Mutation[], revision: number, bytes: number): void {
+    this.#victims?.written(mutations, revision);
     this.#pending.push({ revision, bytes });
     this.#pendingBytes += bytes;
   }
@@ -111,11 +147,16 @@ export class LimitedKeyspace {
   releaseWritesIfRoom(): void {
     this.#unappliedBytes();
     if (this.#victims?.isExhausted && !this.mustEvict) this.#victims.searchAgain();
-    if (this.#waiting.size > 0 && this.roomBytes > 0) this.releaseWrites();
+    this.#hasFitted ||= this.#isCounted && this.bytes < this.part.bytes;
+    if (this.roomBytes <= 0) return;
+    this.#creditBytes = 0;
+    this.releaseWrites();
   }
 
   /** See `Victims.choose`. */
   chooseVictims(): readonly Victim[] | undefined {
+    const oversized = this.#victims!.oversized(LOW_SHARE * this.part.bytes);
+    if (oversized.length > 0) return oversized;
     const excess = this.bytes + this.#unappliedBytes() - LOW_SHARE * this.part.bytes;
     const mayFree = this.bytes - (2 * LOW_SHARE - HIGH_SHARE) * this.part.bytes;
     return this.#victims!.choose(this.#currentCounters(), Math.min(excess, mayFree));
@@ -123,8 +164,11 @@ export class LimitedKeyspace {
 
   /** An eviction of this many bytes was applied. */
   evicted(bytes: number): void {
-    // Under `evict-expiring`, a refill could be for good.
-    if (!this.#isCounted || this.part.whenFull !== "evict") return;
+    // Under `evict-expiring`, a refill could be for good, and so keep the size far above a lowered limit.
+    const mayRefill = this.#isCounted && this.part.whenFull === "evict";
+    if (mayRefill || this.#hasFitted) this.#creditBytes += CREDIT_SHARE * bytes;
+    if (this.#creditBytes > 0) this.releaseWrites();
+    if (!mayRefill) return;
     const before = this.#allowedBytes ?? Number.POSITIVE_INFINITY;
     this.#allowedBytes = Math.min(before - (1 - REFILLED_SHARE) * bytes, this.bytes + REFILLED_SHARE * bytes);
   }

@@ -1,14 +1,16 @@
 import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { isLockKey } from "../../../protocol/lock-keys.ts";
-import { storedBytesOf } from "../../data/collection-header.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import { pageBytesOf, storedBytesOf, usageOf } from "../../data/collection-header.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
-import type { StoredEntry } from "../../storage/engine.ts";
+import type { EngineIterator, StoredEntry } from "../../storage/engine.ts";
 import { parseExpiryRow, prefixBytesOf, SECTIONS, type Section } from "../state/engine-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { hasImportMark } from "../state/import-mark.ts";
-import { type CountBudget, type KeyCounter, spend } from "../state/key-counter.ts";
+import { BYTES_PER_ENTRY, type CountBudget, type KeyCounter, spend } from "../state/key-counter.ts";
+import { LargeKeys, type ShardKey } from "./large-keys.ts";
 
 /** A group's part of a keyspace with a size limit. `bytes` is its budget. */
 export interface KeyspacePart extends SizeLimit {
@@ -16,9 +18,7 @@ export interface KeyspacePart extends SizeLimit {
   readonly shards: readonly ShardId[];
 }
 
-export interface Victim {
-  readonly shard: ShardId;
-  readonly key: Uint8Array;
+export interface Victim extends ShardKey {
   readonly bytes: number;
   /** The revision of its last read or write when it was sampled. A key that was used since is spared. */
   readonly lastUse: number;
@@ -34,6 +34,10 @@ const SAMPLES_PER_VICTIM = 3;
  * so a choice needs many runs.
  */
 const RUNS_PER_CHOICE = 16;
+/** A choice has up to this many more runs, which begin at landmarks. */
+const LANDMARK_RUNS = 8;
+/** A run from a landmark ends after this many keys in a row without pages. */
+const UNPAGED_KEYS_MAX = 8;
 const RUN_ENTRIES_MIN = 32;
 const RUN_ENTRIES_MAX = 256;
 /** A run has this share of the keys, within those bounds. */
@@ -49,11 +53,14 @@ const VICTIM_KEY_BYTES_MAX = 512 * 1024;
  * Random runs may find nothing: they may begin among deleted keys, or few keys may have an expiry time. So
  * the first run of each choice continues a sweep over all keys, or over the expiry index. Only that sweep can
  * show that no key is left to evict.
+ *
+ * Random runs also seldom meet collections with pages, so further runs begin at such keys (`large-keys.ts`).
  */
 export class Victims {
   readonly #data: GroupData;
   readonly #part: KeyspacePart;
   readonly #random: Random;
+  readonly #largeKeys: LargeKeys;
   /** By shard and key. */
   #pool = new Map<string, Victim>();
   /** While the pool is full, the last use of its newest key. A key that was written later cannot enter it. */
@@ -71,6 +78,7 @@ export class Victims {
     this.#data = data;
     this.#part = part;
     this.#random = random;
+    this.#largeKeys = new LargeKeys(part.bytes);
   }
 
   /** Whether there is no key that may be evicted. */
@@ -83,6 +91,25 @@ export class Victims {
     this.#emptyShards = 0;
   }
 
+  /** The leader has executed a write. */
+  written(mutations: readonly Mutation[], revision: number): void {
+    this.#largeKeys.written(mutations, revision);
+  }
+
+  /** The keys of at least `bytes` that recent writes have left. Evicting other keys cannot make them fit. */
+  oversized(bytes: number): readonly Victim[] {
+    const data = this.#data;
+    const victims: Victim[] = [];
+    this.#largeKeys.suspects = this.#largeKeys.suspects.filter(({ shard, key, revision }) => {
+      const entry = hasImportMark(data, shard) ? undefined : data.get(shard, this.#part.keyspace, key);
+      const victim = entry && this.#victimOf(shard, key, entry);
+      if (victim === undefined || victim.bytes < bytes) return revision > data.revision;
+      victims.push(victim);
+      return true;
+    });
+    return victims;
+  }
+
   /**
    * Does a short slice of sampling. Once there are enough samples, returns the keys to evict, which free at
    * most `bytes` and one key more. `undefined`: call it again. `counters`: of the keyspace's shards.
@@ -92,9 +119,15 @@ export class Victims {
     const total = keys.reduce((sum, count) => sum + count, 0);
     const entries = Math.min(RUN_ENTRIES_MAX, Math.max(RUN_ENTRIES_MIN, total * RUN_SHARE));
     if (!this.#data.prepareScan(SLICE_ENTRIES)) return undefined;
-    for (let spent = 0; this.#runs < RUNS_PER_CHOICE; spent += entries) {
+    const { landmarks } = this.#largeKeys;
+    for (
+      let spent = 0;
+      this.#runs < RUNS_PER_CHOICE + Math.min(LANDMARK_RUNS, landmarks.length);
+      spent += entries
+    ) {
       if (spent >= SLICE_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
       if (this.#runs++ === 0) this.#sweep(counters, { entries });
+      else if (this.#runs > RUNS_PER_CHOICE) this.#sampleCollections({ entries });
       else if (total > 0)
         this.#sample(this.#part.shards[drawn(keys, this.#random.float() * total)]!, { entries });
     }
@@ -114,6 +147,33 @@ export class Victims {
   #sample(shard: ShardId, budget: CountBudget): void {
     const start = this.#data.randomKey(shard, this.#part.keyspace, this.#random);
     this.#run(shard, SECTIONS.values, start, budget);
+  }
+
+  /**
+   * Continues from a random landmark. These samples do not raise the number of victims, because they might
+   * all be of collections that are in use.
+   */
+  #sampleCollections(budget: CountBudget): void {
+    const { landmarks } = this.#largeKeys;
+    const index = this.#random.below(landmarks.length);
+    const landmark = landmarks[index]!;
+    const { shard, key, next } = landmark;
+    let [pagedKeys, unpagedKeys] = [0, 0];
+    landmark.next = key;
+    if (hasImportMark(this.#data, shard)) return;
+    using row = this.#data.iterate(shard, this.#part.keyspace, next, undefined, 0, DELETED_KEYS_MAX);
+    while (unpagedKeys < UNPAGED_KEYS_MAX && row.next()) {
+      if (!spend(budget, row) && pagedKeys > 0) {
+        landmark.next = this.#keyOf(row);
+        return;
+      }
+      if (pageBytesIn(row) === 0) unpagedKeys++;
+      else {
+        [pagedKeys, unpagedKeys] = [pagedKeys + 1, 0];
+        if (row.revision <= this.#newestUse) this.#offer(shard, this.#keyOf(row), row);
+      }
+    }
+    if (pagedKeys === 0 && next === key) landmarks.splice(index, 1);
   }
 
   #sweep(counters: readonly KeyCounter[], budget: CountBudget): void {
@@ -144,13 +204,9 @@ export class Victims {
     if (hasImportMark(this.#data, shard)) return true;
     using row = this.#data.iterateSection(shard, keyspace, section, after, DELETED_KEYS_MAX);
     while (row.next()) {
-      if (row.revision > this.#newestUse) this.#found();
-      else if (section === SECTIONS.values)
-        this.#offer(shard, row.keyBytes.slice(row.keyStart + prefixBytesOf(keyspace), row.keyEnd), row);
-      else {
-        const key = new Uint8Array(parseExpiryRow(row.key, keyspace).key);
-        this.#offer(shard, key, this.#data.get(shard, keyspace, key)!);
-      }
+      const pageBytes = pageBytesIn(row);
+      if (pageBytes > 0) this.#largeKeys.met(shard, this.#keyOf(row), pageBytes);
+      if (row.revision > this.#newestUse || this.#offerRow(shard, section, row, budget)) this.#found();
       const continues = spend(budget, row);
       if (isSweep) this.#sweptKey = row.keyBytes.slice(row.keyStart, row.keyEnd);
       if (!continues) return false;
@@ -159,17 +215,34 @@ export class Victims {
     return !row.isInterrupted;
   }
 
-  #offer(shard: ShardId, key: Uint8Array, entry: StoredEntry): void {
+  #offerRow(shard: ShardId, section: Section, row: EngineIterator, budget: CountBudget): boolean {
+    if (section === SECTIONS.values) return this.#offer(shard, this.#keyOf(row), row);
+    const { keyspace } = this.#part;
+    const key = new Uint8Array(parseExpiryRow(row.key, keyspace).key);
+    const entry = this.#data.get(shard, keyspace, key)!;
+    budget.entries -= entry.value.length / BYTES_PER_ENTRY;
+    return this.#offer(shard, key, entry);
+  }
+
+  /** Adds the key to the pool. Returns `false` if it may not be evicted. */
+  #offer(shard: ShardId, key: Uint8Array, entry: StoredEntry): boolean {
+    const victim = this.#victimOf(shard, key, entry);
+    if (victim !== undefined) this.#pool.set(`${shard} ${nameOfBytes(key)}`, victim);
+    return victim !== undefined;
+  }
+
+  #victimOf(shard: ShardId, key: Uint8Array, entry: StoredEntry): Victim | undefined {
     const { keyspace, whenFull } = this.#part;
-    if ((whenFull === "evict-expiring" && entry.expiresAt === 0) || isLockKey(key)) return;
+    // All keys of a lock are strings with an expiry time.
+    const isSpared =
+      entry.expiresAt === 0 ? whenFull === "evict-expiring" : !entry.isCollection && isLockKey(key);
+    if (isSpared) return undefined;
     const lastUse = this.#data.lastUse(shard, keyspace, key, entry.revision);
-    this.#pool.set(`${shard} ${nameOfBytes(key)}`, {
-      shard,
-      key,
-      bytes: key.length + storedBytesOf(entry),
-      lastUse,
-    });
-    this.#found();
+    return { shard, key, bytes: key.length + storedBytesOf(entry), lastUse };
+  }
+
+  #keyOf(row: EngineIterator): Uint8Array {
+    return row.keyBytes.slice(row.keyStart + prefixBytesOf(this.#part.keyspace), row.keyEnd);
   }
 
   #found(): void {
@@ -193,6 +266,10 @@ export class Victims {
     this.#newestUse = oldest[end - 1]?.[1].lastUse ?? Number.POSITIVE_INFINITY;
     return victims;
   }
+}
+
+function pageBytesIn(row: EngineIterator): number {
+  return row.isCollection ? pageBytesOf(usageOf(row.value)) : 0;
 }
 
 /** The index at which the sum of the weights exceeds `point`. */

@@ -23,7 +23,7 @@ export type CounterDump = readonly [
 ];
 
 /** Reading this many bytes of a value takes about as long as reading an entry. */
-const BYTES_PER_ENTRY = 1024;
+export const BYTES_PER_ENTRY = 1024;
 const DELETED_KEYS_MAX = 2048;
 const NO_KEY = new Uint8Array(0);
 const ZERO = Uint8Array.of(0);

@@ -194,8 +194,9 @@ export class Executor implements EntryBuilder {
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
+    const roomBytes = limited?.roomBytes ?? Number.POSITIVE_INFINITY;
     if (limited !== undefined) {
-      transaction.roomBytes = limited.roomBytes;
+      transaction.roomBytes = roomBytes > 0 ? roomBytes : limited.creditBytes;
       if (limited.isFull) transaction.onRefusal = () => this.#deps.limits!.settings.refused(request.keyspace);
     }
     let response: WriteResponse;
@@ -213,6 +214,8 @@ export class Executor implements EntryBuilder {
       if (mustRunAgain(obstacle)) response = obstacle!;
       this.#log(stamp, response, encoder);
     }
+    if (roomBytes <= 0 && request.kind !== "restoreData" && needsRoom(request, this.#deps.runner))
+      limited!.spendCredit(transaction.addedBytes);
     if (transaction.scope.hasMissed) this.#prefetchKeys(request);
     this.#count(encoder.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
@@ -228,9 +231,7 @@ export class Executor implements EntryBuilder {
     if (isCrossGroupWrite(request) || request.kind === "openSession" || request.kind === "restoreData")
       return undefined;
     const limited = limits?.of(request.keyspace);
-    return limited !== undefined && limited.roomBytes <= 0 && needsRoom(request, runner)
-      ? limited
-      : undefined;
+    return limited?.holdsBack(request) && needsRoom(request, runner) ? limited : undefined;
   }
 
   /**
@@ -476,7 +477,7 @@ export class Executor implements EntryBuilder {
     if (mutations.length > 0 || isRemembered) this.#add(encoder, revision, completion, mutations);
     else this.#revision = revision;
     if (mutations.length > 0)
-      this.#deps.limits?.of(transaction.keyspace)?.executed(revision, transaction.addedBytes);
+      this.#deps.limits?.of(transaction.keyspace)?.executed(mutations, revision, transaction.addedBytes);
     this.#unannounced = mutations;
   }
 
