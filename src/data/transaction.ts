@@ -207,6 +207,12 @@ export interface PageStore {
    * leader can then skip the search for the page among its unapplied writes.
    */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
+  /**
+   * Reads the pages with numbers in [first, end) in one scan, which may wait for the disk. It may leave out
+   * any page, and may include deleted ones. Each page is borrowed until the next one is read. Available only
+   * in a read-write transaction.
+   */
+  scanPages?(shard: ShardId, id: number, first: number, end: number): Iterable<readonly [number, Uint8Array]>;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
   deletePage(shard: ShardId, id: number, page: number): void;

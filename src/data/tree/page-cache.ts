@@ -7,8 +7,11 @@ import { transactionTooLarge } from "../errors.ts";
 import type { PageStore } from "../transaction.ts";
 import type { Work } from "../work-meter.ts";
 import { Page, ROOT } from "./page.ts";
+import { PageWindow } from "./page-window.ts";
 
 export const CLEAN_PAGES_MAX = 1024;
+/** A command reads ahead only after this many pages, because its first scan has a high fixed cost. */
+const READS_BEFORE_WINDOW = 2048;
 
 /**
  * The pages of one collection during one command. Changes stay here until `save`, so a command that fails has
@@ -32,6 +35,8 @@ export class PageCache {
   /** The buffer that `peek` reuses, and the page in that buffer if the page was edited. */
   #peekBuffer: PageBuffer | undefined;
   #editedPeek: Page | undefined;
+  #reads = 0;
+  #window: PageWindow | undefined;
 
   constructor(store: PageStore, shard: ShardId, decoded: DecodedCollection) {
     const { id, nextPage, treePages, overflowBytes } = decoded.header.usage;
@@ -154,6 +159,7 @@ export class PageCache {
       }
     }
     this.#dirty = undefined;
+    this.#window = undefined;
     this.#firstUnsaved = this.usage.nextPage;
     this.#unsavedBytes = 0;
   }
@@ -165,7 +171,11 @@ export class PageCache {
 
   /** See `PageStore.getPage`. */
   #read(number: number, revision: number): Uint8Array {
-    return this.#store.getPage(this.#shard, this.usage.id, number, revision);
+    const store = this.#store;
+    const { id } = this.usage;
+    if (++this.#reads > READS_BEFORE_WINDOW && store.scanPages !== undefined)
+      this.#window ??= new PageWindow(store, this.#shard, id);
+    return this.#window?.find(number) ?? store.getPage(this.#shard, id, number, revision);
   }
 
   #remember(page: Page): void {

@@ -7,6 +7,7 @@ import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { connect } from "../../client/client.ts";
 import { CpuLimitExceeded, WorkMeter } from "../../data/work-meter.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { GroupData } from "../../replica/state/group-data.ts";
 
 const start = serverPerTest();
 const times = <Item>(count: number, itemAt: (index: number) => Item): Item[] =>
@@ -119,6 +120,37 @@ test("DELCONSUMER and DELREF leave exactly the other pending entries", async () 
     await expectModel();
   }
 });
+
+test.each(["RPUSH", "LPUSH"])(
+  "a long search after %s reads ahead, and sees the newest pages",
+  async (push) => {
+    using client = await RespClient.connect((await start({}, { pageCacheBytes: 256 * 1024 })).port);
+    // Every element has its own page, or shares one with three others.
+    for (const length of [600, 500]) {
+      const count = length === 600 ? 12_000 : 48_000;
+      await client.call("DEL", "k");
+      await fill(
+        client,
+        [push, "k"],
+        times(count, (index) => [padded(index, length)]),
+      );
+      const element = (letter: string): string => letter.repeat(length);
+      const changes = (letter: string, offset: number): string[][] =>
+        times(50, (index) => ["LSET", "k", String(offset + (index * count) / 50), element(letter)]);
+      // The first changes are applied but only in the cache of pages. The others are still pending.
+      await client.pipeline(changes("a", 3));
+      const search = ["LREM", "k", "1", element("x")];
+      await client.pipeline(times(8, () => search));
+      await client.pipeline(changes("a", 40));
+      const removals = ["a", "b"].map((letter) => ["LREM", "k", "0", element(letter)]);
+      const replies = await client.pipeline([["MULTI"], ...changes("b", 90), ...removals, ["EXEC"]]);
+      expect(stringsOf(replies.at(-1)!).slice(-2)).toEqual([":100", ":50"]);
+      using lookups = spyOn(GroupData.prototype, "findPage");
+      expect(await client.call(...search)).toBe(":0");
+      expect(lookups.mock.calls.length).toBeLessThan(4000);
+    }
+  },
+);
 
 const SIZE = 20_000;
 const FILLS = {

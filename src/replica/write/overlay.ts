@@ -30,6 +30,8 @@ interface PendingKeyspace {
 }
 
 const NO_BYTES = new Uint8Array(0);
+/** A scan of pages sorts at most this many entries of each memtable. */
+const SORTED_ENTRIES_MAX = 8192;
 const ZERO = Uint8Array.of(0);
 const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
 
@@ -149,13 +151,26 @@ export class Overlay {
     id: number,
     page: number,
   ): Uint8Array | undefined {
-    this.#pages ??= new PendingPages(this.#data, this.#buffers);
-    for (; this.#pagesIndexed < this.#mutations.length; this.#pagesIndexed++) {
-      const mutation = this.#mutations[this.#pagesIndexed]!;
-      if (mutation.kind !== "clear" && !isKeyMutation(mutation))
-        this.#pages.add(mutation, this.#revisions[this.#pagesIndexed]!);
+    return this.#pendingPages().find(shard, keyspace, id, page);
+  }
+
+  /**
+   * Yields the applied pages with numbers in [first, end) that no pending mutation writes. Yields nothing if
+   * the scan would first have to sort much of the memtable.
+   */
+  *unchangedPages(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    first: number,
+    end: number,
+  ): Generator<readonly [number, Uint8Array], void> {
+    if (!this.#data.prepareScan?.(SORTED_ENTRIES_MAX)) return;
+    const pending = this.#pendingPages();
+    for (const page of this.#data.pages!(shard, keyspace, id, first)) {
+      if (page[0] >= end) return;
+      if (!pending.has(shard, keyspace, id, page[0])) yield page;
     }
-    return this.#pages.find(shard, keyspace, id, page);
   }
 
   /**
@@ -214,6 +229,16 @@ export class Overlay {
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
     this.#updateIndex();
     return this.#index.get(keyspaceShardOf(shard, keyspace));
+  }
+
+  #pendingPages(): PendingPages {
+    this.#pages ??= new PendingPages(this.#data, this.#buffers);
+    for (; this.#pagesIndexed < this.#mutations.length; this.#pagesIndexed++) {
+      const mutation = this.#mutations[this.#pagesIndexed]!;
+      if (mutation.kind !== "clear" && !isKeyMutation(mutation))
+        this.#pages.add(mutation, this.#revisions[this.#pagesIndexed]!);
+    }
+    return this.#pages;
   }
 
   #updateIndex(): void {

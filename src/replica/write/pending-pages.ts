@@ -40,6 +40,11 @@ export class PendingPages {
     return this.#pending(pending, keyspace, page) ?? this.#applied(pending, keyspace, page);
   }
 
+  /** Whether a pending mutation writes the page. */
+  has(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): boolean {
+    return this.#collections.get(keyspaceShardOf(shard, keyspace))?.get(id)?.pages.has(page) === true;
+  }
+
   add(mutation: PageMutation, revision: number): void {
     const { shard, keyspace, id } = mutation;
     if (mutation.kind === "putPage") {

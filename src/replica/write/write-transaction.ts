@@ -372,6 +372,18 @@ export class WriteTransaction implements Transaction {
     return bytes;
   }
 
+  *scanPages(
+    shard: ShardId,
+    id: number,
+    first: number,
+    end: number,
+  ): Iterable<readonly [number, Uint8Array]> {
+    for (const page of this.#overlay.unchangedPages(shard, this.keyspace, id, first, end)) {
+      this.work.charge(page[1].length);
+      yield page;
+    }
+  }
+
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void {
     this.#isFirstWrite(shard, id, page);
     this.#log({ kind: "putPage", shard, keyspace: this.keyspace, id, page, value });
