@@ -7,6 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
 import type { HeldRequest } from "../support/server/interceptor.ts";
 import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
+import { pushableClock } from "../support/server/pushable-clock.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const listOf = <Item>(length: number, item: (i: number) => Item): Item[] =>
@@ -133,7 +134,7 @@ test.each([
   ["read-only script", ["EVAL_RO", LONG_SCRIPT, "0"], ":100"],
   ["SORT", ["SORT", "ids", "LIMIT", "100", "200", "GET", "key*"], "*200"],
 ])("a long %s on a few cold keys runs at most three times", async (_name, command, reply) => {
-  const client = await start([], { timings: { tickMs: 5, requestTimeoutMs: 60_000 } });
+  const client = await start([], { clock: systemClock(), timings: { tickMs: 5, requestTimeoutMs: 60_000 } });
   await client.pipeline([
     ["RPUSH", "ids", ...IDS],
     ["EVAL", "return 1", "0"],
@@ -173,7 +174,7 @@ let aheadMs = 0;
 
 test.each(Object.keys(ABANDONED))("a long read that %s frees its memory", async (way) => {
   const system = systemClock();
-  const clock = { ...forwardTo(system), wallMs: () => system.wallMs() + aheadMs };
+  const clock = { ...pushableClock(), wallMs: () => system.wallMs() + aheadMs };
   const client = await start([], { clock, server: { heldBytesMax: 8_000_000 } });
   await client.call("ZADD", "z", "1", "m".repeat(1_500_000));
   await client.call("ZCARD", "brief");
@@ -182,15 +183,6 @@ test.each(Object.keys(ABANDONED))("a long read that %s frees its memory", async 
     expect((await client.call(...UNION)).slice(0, 100)).toStartWith("*1\r\n$1500000");
   }
 });
-
-function forwardTo(clock: Clock): Clock {
-  return {
-    nowMs: () => clock.nowMs(),
-    wallMs: () => clock.wallMs(),
-    timer: (delayMs, callback) => clock.timer(delayMs, callback),
-    endOfTurn: (callback) => clock.endOfTurn(callback),
-  };
-}
 
 test("a woken client keeps its place in line while its command waits for the disk", async () => {
   const system = systemClock();
@@ -203,7 +195,7 @@ test("a woken client keeps its place in line while its command waits for the dis
     return { cancel: () => void held?.delete(started) };
   };
   const client = await start([["RPUSH", "target", ...MEMBERS.slice(0, 1000)]], {
-    clock: { ...forwardTo(system), timer },
+    clock: { ...pushableClock(), timer },
   });
   const [first, second] = [await connect(), await connect()];
   await client.pipeline([

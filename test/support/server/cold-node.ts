@@ -2,12 +2,16 @@
 import { FileError, type FileHandle } from "../../../src/env/env.ts";
 import type { DiskReads } from "../../../src/storage/table/disk-reads.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "./memory-node.ts";
+import { pushableClock } from "./pushable-clock.ts";
 
 /** Each entry gets a block of its own, and the engine caches none. */
 const UNCACHED = { blockBytes: 16, blockCacheBytes: 1 };
 
 export async function startColdNodes(count: number, options: MemoryNodeOptions = {}): Promise<ColdNode[]> {
-  const nodes = await startMemoryNodes(count, { ...options, engine: UNCACHED });
+  // A request whose runs cost much CPU time reads synchronously. Unless the test gives a clock, that must not
+  // depend on the speed of the machine.
+  const clock = { ...pushableClock(), cpuMs: () => 0 };
+  const nodes = await startMemoryNodes(count, { clock, ...options, engine: UNCACHED });
   return nodes.map((node) => new ColdNode(node));
 }
 
