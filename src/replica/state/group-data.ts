@@ -426,8 +426,8 @@ export class GroupData {
    * Writes the values in `#edited` to the engine, so that many edits of one value cost one write. Also
    * shrinks the cache of edited pages if it is too large.
    */
-  flushEdits(): void {
-    this.#buffer.residentPages.trim();
+  flushEdits(keepAlive?: () => void): void {
+    this.#buffer.residentPages.trim(keepAlive);
     if (this.#edited.size === 0) return;
     for (const [name, entry] of this.#edited) {
       const { value, expiresAt, revision, isCollection } = entry;

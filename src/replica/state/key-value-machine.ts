@@ -166,7 +166,7 @@ export class KeyValueMachine implements StateMachine {
         receiver?.resolve(response);
       }
     }
-    data.flushEdits();
+    data.flushEdits(this.#options.keepAlive);
   }
 
   /**

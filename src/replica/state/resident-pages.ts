@@ -4,6 +4,7 @@ import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 /** The memory that a resident page takes, including its key. */
 const RESIDENT_PAGE_BYTES = BUFFER_BYTES + 512;
 const SLACK_FRAMES = 128;
+const PAGES_PER_KEEP_ALIVE = 1024;
 
 /** Room for one page. Frames are reused. */
 class Frame implements BufferSource {
@@ -94,9 +95,12 @@ export class ResidentPages {
    *
    * Call this only between log entries. Otherwise one entry could evict and reload the same page many times,
    * and each eviction writes the whole page.
+   *
+   * An entry may edit tens of thousands of pages, so this calls `keepAlive` regularly.
    */
-  trim(): void {
+  trim(keepAlive?: () => void): void {
     if (this.count <= this.#pagesMax) return;
+    let visited = 0;
     for (const [hash, frame] of this.#frames) {
       if (frame.isUsed) {
         frame.isUsed = false;
@@ -104,6 +108,7 @@ export class ResidentPages {
         this.#frames.set(hash, frame);
       } else this.#evict(frame);
       if (this.count <= this.#pagesMax) return;
+      if (++visited % PAGES_PER_KEEP_ALIVE === 0) keepAlive?.();
     }
   }
 
