@@ -34,7 +34,7 @@ const SAMPLES_PER_VICTIM = 3;
  * so a choice needs many runs.
  */
 const RUNS_PER_CHOICE = 16;
-/** A choice has up to this many more runs, which begin at landmarks. */
+/** If fewer runs of a choice have met a collection with pages, runs from landmarks make up the difference. */
 const LANDMARK_RUNS = 8;
 /** A run from a landmark ends after this many keys in a row without pages. */
 const UNPAGED_KEYS_MAX = 8;
@@ -66,6 +66,8 @@ export class Victims {
   /** While the pool is full, the last use of its newest key. A key that was written later cannot enter it. */
   #newestUse = Number.POSITIVE_INFINITY;
   #runs = 0;
+  /** How many of the sweep's and the random runs have met a collection with pages since the last choice. */
+  #pagedRuns = 0;
   /** The keys that the runs have offered since the last choice. */
   #sampled = 0;
   /** The sweep's shard, as an index, and its last engine key there. */
@@ -119,12 +121,7 @@ export class Victims {
     const total = keys.reduce((sum, count) => sum + count, 0);
     const entries = Math.min(RUN_ENTRIES_MAX, Math.max(RUN_ENTRIES_MIN, total * RUN_SHARE));
     if (!this.#data.prepareScan(SLICE_ENTRIES)) return undefined;
-    const { landmarks } = this.#largeKeys;
-    for (
-      let spent = 0;
-      this.#runs < RUNS_PER_CHOICE + Math.min(LANDMARK_RUNS, landmarks.length);
-      spent += entries
-    ) {
+    for (let spent = 0; this.#runs < RUNS_PER_CHOICE + this.#landmarkRuns; spent += entries) {
       if (spent >= SLICE_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
       if (this.#runs++ === 0) this.#sweep(counters, { entries });
       else if (this.#runs > RUNS_PER_CHOICE) this.#sampleCollections({ entries });
@@ -136,8 +133,12 @@ export class Victims {
       bytes,
       RUNS_PER_CHOICE * entries,
     );
-    [this.#runs, this.#sampled] = [0, 0];
+    [this.#runs, this.#pagedRuns, this.#sampled] = [0, 0, 0];
     return victims.length > 0 || this.isExhausted ? victims : undefined;
+  }
+
+  get #landmarkRuns(): number {
+    return Math.max(0, Math.min(LANDMARK_RUNS - this.#pagedRuns, this.#largeKeys.landmarks.length));
   }
 
   #evictableIn({ keys, expiring }: KeyCounter): number {
@@ -203,16 +204,22 @@ export class Victims {
     // The later commands of an import need the keys that it has written.
     if (hasImportMark(this.#data, shard)) return true;
     using row = this.#data.iterateSection(shard, keyspace, section, after, DELETED_KEYS_MAX);
-    while (row.next()) {
-      const pageBytes = pageBytesIn(row);
-      if (pageBytes > 0) this.#largeKeys.met(shard, this.#keyOf(row), pageBytes);
+    let firstPaged: Uint8Array | undefined;
+    let pageBytes = 0;
+    let continues = true;
+    while (continues && row.next()) {
+      pageBytes += pageBytesIn(row);
+      if (pageBytes > 0) firstPaged ??= this.#keyOf(row);
       if (row.revision > this.#newestUse || this.#offerRow(shard, section, row, budget)) this.#found();
-      const continues = spend(budget, row);
-      if (isSweep) this.#sweptKey = row.keyBytes.slice(row.keyStart, row.keyEnd);
-      if (!continues) return false;
+      continues = spend(budget, row);
     }
-    if (isSweep && row.isInterrupted) this.#sweptKey = row.key.slice();
-    return !row.isInterrupted;
+    if (firstPaged !== undefined) {
+      this.#pagedRuns++;
+      this.#largeKeys.met(shard, firstPaged, pageBytes);
+    }
+    const isAtEnd = continues && !row.isInterrupted;
+    if (isSweep && !isAtEnd) this.#sweptKey = row.key.slice();
+    return isAtEnd;
   }
 
   #offerRow(shard: ShardId, section: Section, row: EngineIterator, budget: CountBudget): boolean {
