@@ -133,26 +133,42 @@ async function info(context: CommandContext, args: Arguments, position: number):
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const { database } = context;
   const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
-  const response = await askForStatus(server, "node");
-  if (response.kind !== "nodeStatus") return context.error(position, errorText(response));
-  let limit = limitOfDatabase(response.status, server.shards, database?.name);
-  if (limit !== undefined && isWanted("Memory", sections))
+  let limit = isWanted("Memory", sections)
+    ? limitOfDatabase(ownStatus(server), server.shards, database?.name)
+    : undefined;
+  if (limit !== undefined)
     limit = { ...limit, usedBytes: (await server.keyCounts.bytesOf(database)) ?? limit.usedBytes };
-  const text = infoText(response.status, context, databases, sections, limit);
-  context.begin(position).verbatim(hidesRole ? text.replace("role:master\r\n", "") : text);
-  context.end(position);
-}
-
-async function status(context: CommandContext, _args: Arguments, position: number): Promise<void> {
-  const response = await askForStatus(context.server, "cluster");
-  if (response.kind !== "clusterStatus") return context.error(position, errorText(response));
-  context.begin(position).verbatim(statusText(response.status));
-  context.end(position);
-}
-
-function askForStatus({ handler }: ServerContext, scope: "node" | "cluster"): Promise<ClientResponse> {
-  return new Promise((resolve) => {
-    const sink: ReplySink = { reply: (_requestId, response) => resolve(response) };
-    handler.execute({ kind: "status", scope }, sink, 0, "forward");
+  replyWithStatus(context, position, "node", (response) => {
+    if (response.kind !== "nodeStatus") return undefined;
+    const text = infoText(response.status, context, databases, sections, limit);
+    return hidesRole ? text.replace("role:master\r\n", "") : text;
   });
+}
+
+function status(context: CommandContext, _args: Arguments, position: number): void {
+  replyWithStatus(context, position, "cluster", (response) =>
+    response.kind === "clusterStatus" ? statusText(response.status) : undefined,
+  );
+}
+
+/**
+ * Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a
+ * status.
+ */
+function replyWithStatus(
+  context: CommandContext,
+  position: number,
+  scope: "node" | "cluster",
+  render: (response: ClientResponse) => string | undefined,
+): void {
+  const sink: ReplySink = {
+    reply: (_requestId, response) => {
+      const text = render(response);
+      const writer = context.begin(position);
+      if (text === undefined) writer.error(errorText(response));
+      else writer.verbatim(text);
+      context.end(position);
+    },
+  };
+  context.server.handler.execute({ kind: "status", scope }, sink, 0, "forward");
 }
