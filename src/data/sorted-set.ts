@@ -43,7 +43,7 @@ const ORDERED_SCAN_MEMBERS_MAX = 128;
  * Searching the hashed half for one member costs about as much as a pass over it costs for this many bytes
  * of the set.
  */
-const PASS_BYTES_PER_SEARCH = 4096;
+const PASS_BYTES_PER_SEARCH = 2048;
 /** Up to this many members are always removed one by one. */
 const SEARCHES_MAX = 32;
 const scratch = new DataView(new ArrayBuffer(8));

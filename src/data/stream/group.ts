@@ -40,7 +40,7 @@ const GROUPS = Uint8Array.of(0);
 const NUMBER_BYTES = 6;
 const U56 = 7;
 /** Deleting one pending entry by its id costs about as much as a pass over this many. */
-const PASSED_PER_SEARCH = 64;
+const PASSED_PER_SEARCH = 32;
 
 /** Changes reach the transaction with `Stream.save`. */
 export class Group {
