@@ -152,6 +152,8 @@ export const LEVELS = [
        * A pipeline carries the seed of its random choices, so that a step that is sent again repeats them.
        */
       "stepSeeds",
+      /** A count can choose a random place among the keys, for RANDOMKEY. */
+      "randomPlaces",
     ],
   },
 ] as const satisfies readonly {

@@ -1,4 +1,4 @@
-/** The request with which nodes count keys for DBSIZE and INFO, and its response. */
+/** The request with which nodes count keys for DBSIZE, INFO and RANDOMKEY, and its response. */
 import type { ShardId } from "../ids.ts";
 import type { Consistency, InKeyspace } from "./data-messages.ts";
 
@@ -15,6 +15,10 @@ export interface Count extends InKeyspace {
    * shards.
    */
   readonly isExact: boolean;
+  /**
+   * Asks for a random `place`, which is chosen with this seed. Only `keys` is then estimated, and roughly.
+   */
+  readonly placeSeed?: number | undefined;
   readonly consistency: Consistency;
 }
 
@@ -38,4 +42,12 @@ export interface Counted {
    */
   readonly expiring: number;
   readonly bytes: number;
+  /** For a request with `placeSeed`, unless `keys` is 0. */
+  readonly place?: KeyPlace | undefined;
+}
+
+/** A position among the keys of a shard. `start` need not be a key. */
+export interface KeyPlace {
+  readonly shard: ShardId;
+  readonly start: Uint8Array;
 }

@@ -122,14 +122,17 @@ export const READ_REQUESTS = {
     retry: "always",
     needsShards: true,
     // A node may ask its own replicas for an estimate at any level.
-    featureFor: ({ isExact }) => (isExact ? "keyCounters" : undefined),
+    featureFor: ({ isExact, placeSeed }) =>
+      placeSeed !== undefined ? "randomPlaces" : isExact ? "keyCounters" : undefined,
     receiverFeature: "keyCounters",
     byteFields: {},
     encode(writer, request) {
       beginKeyBody(writer, 4, request);
       writer.uint(request.shard);
       writer.uint(request.shardEnd - 1);
+      if (request.placeSeed !== undefined) writer.arrayHeader(2);
       writer.bool(request.isExact);
+      if (request.placeSeed !== undefined) writer.uint(request.placeSeed);
       encodeConsistency(writer, request.consistency);
       endKeyBody(writer, request);
     },
@@ -138,9 +141,12 @@ export const READ_REQUESTS = {
       const shard = decodeShard(reader);
       const shardEnd = shardId(decodeShard(reader) + 1);
       if (shardEnd <= shard) reader.refuse("an empty range of shards");
+      const hasSeed = reader.takePair();
       const isExact = reader.bool();
+      const placeSeed = hasSeed ? reader.uint() : undefined;
       const consistency = decodeConsistency(reader);
-      return { kind: "count", shard, shardEnd, isExact, consistency, keyspace: decodeKeyspace(reader, more) };
+      const keyspace = decodeKeyspace(reader, more);
+      return { kind: "count", shard, shardEnd, isExact, placeSeed, consistency, keyspace };
     },
     describe: ({ shard }) => `a count of the keys of shard ${shard}`,
   },

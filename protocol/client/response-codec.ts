@@ -128,12 +128,15 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
       writer.text(response.address);
       return;
     case "counted":
-      writer.arrayHeader(5);
+      writer.arrayHeader(response.place === undefined ? 5 : 7);
       writer.uint(response.next);
       writer.uint(COUNT_STATES.indexOf(response.state));
       writer.uint(response.keys);
       writer.uint(response.expiring);
       writer.uint(response.bytes);
+      if (response.place === undefined) return;
+      writer.uint(response.place.shard);
+      writer.bytes(response.place.start);
       return;
     case "topology":
       writer.append(encodeObject(response.topology));
@@ -207,7 +210,8 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
       return { kind: "snapshot", snapshot, node, address };
     }
     case RESPONSE_TYPES.counted: {
-      expectItems(reader, 5);
+      const items = reader.arrayHeader();
+      if (items !== 5 && items !== 7) reader.refuse(`a count of ${items} items`);
       const next = shardId(reader.uint());
       const number = reader.uint();
       const state = COUNT_STATES[number] ?? reader.refuse(`the state ${number} of a count`);
@@ -218,6 +222,7 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
         keys: reader.uint(),
         expiring: reader.uint(),
         bytes: reader.uint(),
+        place: items === 7 ? { shard: shardId(reader.uint()), start: reader.bytes() } : undefined,
       };
     }
     case RESPONSE_TYPES.changes:

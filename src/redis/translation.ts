@@ -3,6 +3,7 @@
  * a pipeline or a script, the same requests execute on the transaction.
  */
 import type { Count } from "../../protocol/client/count-messages.ts";
+import type { Features } from "../../protocol/features.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
@@ -51,6 +52,7 @@ export interface Scope {
     readonly clock: Pick<Clock, "wallMs">;
     readonly random: Random;
     readonly cursors: ScanCursors;
+    readonly features: Features;
   };
   /** The meter of the node that runs the translation. */
   readonly work: Work;

@@ -4,8 +4,8 @@
  * that tests compare it with.
  */
 
-import type { Random } from "../lib/prng.ts";
 import type { Attributes } from "./attributes.ts";
+import type { KeyLottery } from "./key-lottery.ts";
 import type { KeyTrace } from "./key-trace.ts";
 import type { RangeEstimate } from "./range-estimate.ts";
 import type { DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
@@ -296,10 +296,9 @@ export interface Engine {
    */
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate;
   /**
-   * A place in [gte, lt) at which to begin a sample, chosen about evenly among the stored bytes. It need not
-   * be a key that exists. `undefined`: the start of the range.
+   * Offers the stored keys in the range of a lottery. Chances ignore that newer entries hide some of them.
    */
-  randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined;
+  offerKeys(lottery: KeyLottery): void;
   snapshot(): Snapshot;
   /**
    * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later

@@ -192,18 +192,21 @@ export class Levels {
     }
   }
 
-  /** Offers the keys in [gte, lt) as candidates for a random key. A table's chance grows with its bytes. */
-  offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
+  /** Offers each table that has keys in the range of `lottery`. */
+  offerKeys(lottery: KeyLottery): void {
+    const { gte, lt, measure, random } = lottery;
     for (const run of this.#version.runs) {
-      for (const table of run.tables.slice(run.firstNotBelow(gte))) {
-        const { meta } = table;
+      for (const { meta, reader } of run.tables.slice(run.firstNotBelow(gte))) {
         if (compareBytes(meta.smallestKey, lt) >= 0) break;
-        const start = compareBytes(gte, meta.smallestKey) <= 0 ? 0 : table.reader.bytesBefore(gte);
-        const bytes = (endsBefore(meta, lt) ? meta.bytes : table.reader.bytesBefore(lt)) - start;
-        lottery.offer(
-          bytes,
-          () => table.reader.keyBefore(start + lottery.random.float() * bytes) ?? meta.smallestKey,
-        );
+        const start = compareBytes(gte, meta.smallestKey) <= 0 ? 0 : reader.bytesBefore(gte);
+        const bytes = (endsBefore(meta, lt) ? meta.bytes : reader.bytesBefore(lt)) - start;
+        if (measure === "bytes")
+          lottery.offer(bytes, () => reader.keyBefore(start + random.float() * bytes) ?? meta.smallestKey);
+        else
+          lottery.offer(
+            ((meta.entries - meta.overwritten - meta.tombstones) * bytes) / meta.bytes,
+            () => reader.placeAmongKeys(gte, lt, random) ?? meta.smallestKey,
+          );
       }
     }
   }

@@ -34,8 +34,6 @@
  */
 
 import type { Env, FileLock } from "../env/env.ts";
-import { compareBytes } from "../lib/bytes.ts";
-import type { Random } from "../lib/prng.ts";
 import { FLUSH_JOB } from "./background-jobs.ts";
 import { writeCheckpoint } from "./checkpoint.ts";
 import { Compactor } from "./compaction/compactor.ts";
@@ -65,7 +63,7 @@ import { EmptySpans } from "./iterator/empty-spans.ts";
 import { MergeCursor } from "./iterator/merge-cursor.ts";
 import { Pins } from "./iterator/pins.ts";
 import { boundsOf, RangeIterator, type ReadView } from "./iterator/range-iterator.ts";
-import { KeyLottery } from "./key-lottery.ts";
+import type { KeyLottery } from "./key-lottery.ts";
 import { type KeyTrace, type KeyTraceStep, settles, traceOf, verdictOf } from "./key-trace.ts";
 import type { Levels } from "./levels.ts";
 import { Wal } from "./log/wal.ts";
@@ -425,14 +423,11 @@ class LsmEngine implements DurableEngine {
     return sum;
   }
 
-  randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined {
+  offerKeys(lottery: KeyLottery): void {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
-    const lottery = new KeyLottery(random);
     for (const { memtable } of [{ memtable: this.#memtable }, ...this.#flusher.sealed])
-      memtable.offerKeys(gte, lt, lottery);
-    this.#levels.offerKeys(gte, lt, lottery);
-    const key = lottery.winner?.();
-    return key !== undefined && compareBytes(key, gte) > 0 && compareBytes(key, lt) < 0 ? key : undefined;
+      memtable.offerKeys(lottery);
+    this.#levels.offerKeys(lottery);
   }
 
   iterate(range: ScanRange): EngineIterator {

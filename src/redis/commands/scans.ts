@@ -13,6 +13,7 @@ import type { Reply } from "../reply.ts";
 import { writeItems } from "../reply.ts";
 import { countSeries } from "../scan/count.ts";
 import { MergedKeys } from "../scan/merged-keys.ts";
+import { randomKey } from "../scan/random-key.ts";
 import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
 import type { Scope, Translation } from "../translation.ts";
 import { NOVALUES_NEEDS_HSCAN } from "./collection-parts.ts";
@@ -51,8 +52,8 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["readonly"],
     tips: ["request_policy:all_shards", "response_policy:special", "nondeterministic_output"],
-    summary: "Returns a key by chance, out of a few hundred neighbours.",
-    translate: randomKey,
+    summary: "Returns a random key.",
+    translate: (_args, scope) => scanSeries(() => randomKey(scope)),
   },
   {
     name: "scanrange",
@@ -77,7 +78,6 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
 ];
 
 const SCAN_COUNT = 10;
-const RANDOM_KEYS = 500;
 
 function scan(args: Arguments, scope: Scope): Translation {
   const { cursors } = scope.node;
@@ -121,24 +121,6 @@ function listKeys(args: Arguments, scope: Scope): Translation {
       if (globMatches(pattern, key, scope.work)) found.add(keep(key));
     });
     return found;
-  });
-}
-
-/** Starts at a random shard, and picks from the first one that has keys. */
-function randomKey(_args: Arguments, scope: Scope): Translation {
-  const { random } = scope.node;
-  const shards = scope.shards();
-  const first = random.below(shards.length);
-  return scanSeries(function* () {
-    let picked: Uint8Array | undefined;
-    let seen = 0;
-    for (let i = 0; i < shards.length && seen === 0; i++) {
-      const shard = shards[(first + i) % shards.length];
-      yield* scanRange({ ...ALL_KEYS, shard, limit: RANDOM_KEYS }, ({ key }) => {
-        if (random.below(++seen) === 0) picked = new Uint8Array(key);
-      });
-    }
-    return (reply: Reply) => (picked === undefined ? reply.nullBulk() : reply.bulk(picked));
   });
 }
 

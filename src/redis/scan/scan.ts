@@ -2,6 +2,7 @@
  * Scans as generators: they yield a request and resume with its page, so one implementation serves
  * connections and transactions.
  */
+import type { Count } from "../../../protocol/client/count-messages.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
@@ -23,7 +24,7 @@ const SCANNED_SHARDS_MAX = 64;
 
 /** The requests of a generator that returns the reply. */
 export function scanSeries(
-  start: (keep: Keep) => Scanning<RequestSeries["reply"]>,
+  start: (keep: Keep) => Generator<Scan | Count, RequestSeries["reply"], never>,
   advice = "ask for less with SCAN",
 ): RequestSeries {
   let keptBytes = 0;
@@ -43,7 +44,7 @@ export function scanSeries(
     collect: (_index, response) => {
       keptBytes = 0;
       isInFlight = false;
-      state = scanning.next(response as ScanPage);
+      state = scanning.next(response as never);
       return keptBytes;
     },
     get reply() {

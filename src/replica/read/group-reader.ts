@@ -24,6 +24,7 @@ import type { TurnBudget } from "../turn-budget.ts";
 import { Overlay } from "../write/overlay.ts";
 import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
 import { MergedScans } from "./merged-scans.ts";
+import { randomPlace } from "./random-place.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
@@ -99,7 +100,9 @@ export class GroupReader {
     let response: ClientResponse;
     switch (request.kind) {
       case "count":
-        return countKeys(machine.data, request, time);
+        return request.placeSeed === undefined
+          ? countKeys(machine.data, request, time)
+          : randomPlace(machine.data, request);
       case "explain":
         return this.#explain(home, request, time);
       case "watchStart":

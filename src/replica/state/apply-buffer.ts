@@ -128,7 +128,7 @@ export class ApplyBuffer {
   /** Commits the batch and returns the engine, which then has all writes except edits of cached pages. */
   reader(): Pick<
     Engine,
-    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "randomKey" | "trace" | "snapshot"
+    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "offerKeys" | "trace" | "snapshot"
   > {
     this.commit();
     return this.#engine;

@@ -11,6 +11,7 @@ import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { EngineIterator, Snapshot, StoredEntry } from "../../storage/engine.ts";
+import { KeyLottery, type Measure } from "../../storage/key-lottery.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import type { RangeEstimate } from "../../storage/range-estimate.ts";
 import { type DiskReads, NOT_IN_MEMORY } from "../../storage/table/disk-reads.ts";
@@ -321,12 +322,11 @@ export class GroupData {
     return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace, section));
   }
 
-  /**
-   * Returns a random engine key at which to start sampling; the key need not exist. Returns `undefined` if
-   * sampling should start at the beginning of the keyspace.
-   */
-  randomKey(shard: ShardId, keyspace: KeyspaceId | undefined, random: Random): Uint8Array | undefined {
-    return this.#buffer.reader().randomKey(...this.#keys.keyspaceSpan(shard, keyspace), random);
+  /** Returns a lottery for an engine key at which to start sampling the values of a keyspace. */
+  keyLottery(shard: ShardId, keyspace: KeyspaceId | undefined, measure: Measure, random: Random): KeyLottery {
+    const lottery = new KeyLottery(...this.#keys.keyspaceSpan(shard, keyspace), measure, random);
+    this.#buffer.reader().offerKeys(lottery);
+    return lottery;
   }
 
   /**

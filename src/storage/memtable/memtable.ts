@@ -302,19 +302,20 @@ export class Memtable {
     }
   }
 
-  /**
-   * Enters a sample of the keys in [gte, lt) into `lottery`, which picks one random key. A key's chance is
-   * proportional to the size of the key and its value.
-   */
-  offerKeys(gte: Uint8Array, lt: Uint8Array, lottery: KeyLottery): void {
+  /** Offers a sample of the keys in the range of `lottery`. */
+  offerKeys(lottery: KeyLottery): void {
+    const { gte, lt, measure, random } = lottery;
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
-      this.#data.read(entry, (1 + lottery.random.below(this.#count)) * NODE_INTS);
+      this.#data.read(entry, (1 + random.below(this.#count)) * NODE_INTS);
       if (entry.tombstone || compareEntryKey(entry, gte) < 0 || compareEntryKey(entry, lt) >= 0) continue;
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = entry;
-      const bytes = keyEnd - keyStart + valueEnd - valueStart;
-      lottery.offer((bytes * this.#count) / samples, () => keyBytes.slice(keyStart, keyEnd));
+      const key = (): Uint8Array => keyBytes.slice(keyStart, keyEnd);
+      // A key counts once, however often it was overwritten.
+      if (measure === "keys" && this.newest(key()).entry!.sequence !== entry.sequence) continue;
+      const weight = measure === "keys" ? 1 : keyEnd - keyStart + valueEnd - valueStart;
+      lottery.offer((weight * this.#count) / samples, key);
     }
   }
 

@@ -20,9 +20,9 @@ import { BLOCK_POINTER_BYTES, type BlockPointer } from "./table-format.ts";
 /** A partition that was read from disk and has passed its checksum. */
 export class Partition {
   readonly index: IndexBlock;
+  readonly filterLines: number;
   readonly #bytes: Uint8Array;
   readonly #filterStart: number;
-  readonly #filterLines: number;
   /** How many bits each key sets. Copied from the filter's last byte, to save a CPU cache miss per lookup. */
   readonly #filterProbes: number;
 
@@ -34,7 +34,7 @@ export class Partition {
     this.#filterStart = readU32(bytes, filterEnd);
     const filterBytes = filterEnd - this.#filterStart;
     assert(filterBytes > LINE_BYTES && filterBytes % LINE_BYTES === 1, "partition: no filter of whole lines");
-    this.#filterLines = (filterBytes - 1) / LINE_BYTES;
+    this.filterLines = (filterBytes - 1) / LINE_BYTES;
     this.#filterProbes = bytes[filterEnd - 1]!;
     this.index = new IndexBlock(new Block(bytes, this.#filterStart));
   }
@@ -45,7 +45,7 @@ export class Partition {
 
   /** Returns `false` if the partition's data blocks certainly have no key with this `bloomHash`. */
   mayContain(hash: number): boolean {
-    return bloomMayContain(this.#bytes, this.#filterStart, this.#filterLines, this.#filterProbes, hash);
+    return bloomMayContain(this.#bytes, this.#filterStart, this.filterLines, this.#filterProbes, hash);
   }
 }
 

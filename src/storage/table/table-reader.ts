@@ -1,4 +1,5 @@
 import type { FileSystem } from "../../env/env.ts";
+import type { Random } from "../../lib/prng.ts";
 import { compareEntryKey, type Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { RangeTombstone } from "../range-tombstones/range-tombstone.ts";
 import { corrupt } from "../storage-error.ts";
@@ -17,6 +18,9 @@ import {
   FOOTER_BYTES,
   type TableProperties,
 } from "./table-format.ts";
+
+/** Partitions of short entries have up to about 30 times the keys of others. */
+const PARTITION_SAMPLES_MAX = 16;
 
 /** Reads an open table. Its top index is in memory; everything else comes from the cache or the disk. */
 export class TableReader {
@@ -152,6 +156,29 @@ export class TableReader {
       for (data.seekToFirst(); rest >= bytesOf(data.entry); data.next()) rest -= bytesOf(data.entry);
       yield data.entry;
     }
+  }
+
+  /**
+   * Like `keyBefore`, for a data block of [gte, lt) that is chosen about evenly among the keys, not the
+   * bytes. The filter of a partition grows with its keys, so it tells how many a block has there on average.
+   */
+  placeAmongKeys(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined {
+    const { topIndex } = this.#blocks;
+    const first = topIndex.lowerBound(gte, SEQUENCE_MAX);
+    const last = Math.min(topIndex.lowerBound(lt, SEQUENCE_MAX), topIndex.count - 1);
+    const count = last + 1 - first;
+    const samples = Math.min(count, PARTITION_SAMPLES_MAX);
+    let [total, offset] = [0, 0];
+    for (let i = 0; i < samples; i++) {
+      const number = first + (samples === count ? i : Math.floor(((i + random.float()) * count) / samples));
+      const { index, filterLines } = this.#blocks.partition(number, "normal");
+      const from = index.lowerBound(gte, SEQUENCE_MAX);
+      const blocks = Math.min(index.lowerBound(lt, SEQUENCE_MAX) + 1, index.count) - from;
+      const weight = (filterLines * blocks) / index.count;
+      total += weight;
+      if (random.float() * total < weight) offset = index.pointer(from + random.below(blocks)).offset;
+    }
+    return this.keyBefore(offset);
   }
 
   /**

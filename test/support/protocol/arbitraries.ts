@@ -208,7 +208,14 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     snapshot: optional(wholeNumber),
   }),
   fc
-    .record({ kind: fc.constant("count" as const), keyspace, shard, isExact: fc.boolean(), consistency })
+    .record({
+      kind: fc.constant("count" as const),
+      keyspace,
+      shard,
+      isExact: fc.boolean(),
+      placeSeed: optional(wholeNumber),
+      consistency,
+    })
     .map((count) => ({ ...count, shardEnd: shardId(count.shard + 1) })),
   fc.record({
     kind: fc.constant("openSnapshot" as const),
@@ -604,6 +611,7 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     keys: wholeNumber,
     expiring: wholeNumber,
     bytes: wholeNumber,
+    place: optional(fc.record({ shard, start: key })),
   }),
   fc.record({ kind: fc.constant("snapshot" as const), snapshot: wholeNumber, node, address: text }),
   fc.record({

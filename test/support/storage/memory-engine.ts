@@ -4,7 +4,6 @@
  */
 
 import { compareBytes } from "../../../src/lib/bytes.ts";
-import type { Random } from "../../../src/lib/prng.ts";
 import type {
   Engine,
   EngineIterator,
@@ -18,6 +17,7 @@ import type {
   WritePressure,
 } from "../../../src/storage/engine.ts";
 import { boundsOf } from "../../../src/storage/iterator/range-iterator.ts";
+import type { KeyLottery } from "../../../src/storage/key-lottery.ts";
 import type { KeyTrace } from "../../../src/storage/key-trace.ts";
 import type { RangeEstimate } from "../../../src/storage/range-estimate.ts";
 import { invalid } from "../../../src/storage/storage-error.ts";
@@ -140,9 +140,9 @@ export class MemoryEngine implements Engine {
     };
   }
 
-  randomKey(gte: Uint8Array, lt: Uint8Array, random: Random): Uint8Array | undefined {
-    const [first, end] = [lowerBound(this.#entries, gte), lowerBound(this.#entries, lt)];
-    return first === end ? undefined : this.#entries[first + random.below(end - first)]!.key;
+  offerKeys(lottery: KeyLottery): void {
+    const [first, end] = [lowerBound(this.#entries, lottery.gte), lowerBound(this.#entries, lottery.lt)];
+    lottery.offer(end - first, () => this.#entries[first + lottery.random.below(end - first)]!.key);
   }
 
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {

@@ -1,0 +1,87 @@
+/** RANDOMKEY chooses about evenly, wherever the keys are stored and however they are named. */
+import { afterEach, expect, test } from "bun:test";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const DRAWS = 600;
+
+let nodes: MemoryNode[] = [];
+afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+
+async function start(count: number, database: string, options: MemoryNodeOptions = {}): Promise<RespClient> {
+  nodes = await startMemoryNodes(count, { shards: 64, groups: 1, ...options });
+  const client = await RespClient.connect(nodes.at(-1)!.port);
+  expect(await client.call("SELECT", database)).toBe("+OK");
+  return client;
+}
+
+async function load(client: RespClient, prefix: string, count: number, valueBytes = 1): Promise<void> {
+  for (let first = 0; first < count; first += 500) {
+    const pairs = Array.from({ length: 500 }, (_, i) => [`${prefix}${first + i}`, "v".repeat(valueBytes)]);
+    expect(await client.call("MSET", ...pairs.flat())).toBe("+OK");
+  }
+}
+
+const compact = () => Promise.all(nodes.map(({ node }) => node.components!.engine.compact()));
+
+/**
+ * Expects that about half of the draws begin with `a`, and that most are different. By chance alone, the
+ * share varies by 0.02.
+ */
+async function expectHalves(client: RespClient, ...command: string[]): Promise<void> {
+  const keys: string[] = [];
+  for (let i = 0; i < DRAWS; i++) keys.push((await client.call(...command)).split("\r\n")[1]!);
+  const share = keys.filter((key) => key.startsWith("a")).length / DRAWS;
+  expect(share).toBeWithin(0.3, 0.7);
+  expect(new Set(keys).size).toBeGreaterThan(0.8 * DRAWS);
+}
+
+test.each(["0", "1"])(
+  "in the memtable and in tables of database %s",
+  async (database) => {
+    using client = await start(1, database);
+    await load(client, "a:", 40_000);
+    await load(client, "z:", 40_000);
+    await expectHalves(client, "RANDOMKEY");
+    await compact();
+    await expectHalves(client, "RANDOMKEY");
+  },
+  120_000,
+);
+
+test("long values do not make their keys more likely", async () => {
+  using client = await start(1, "1");
+  await load(client, "a:", 20_000);
+  await load(client, "z:", 20_000, 500);
+  await compact();
+  await expectHalves(client, "RANDOMKEY");
+}, 120_000);
+
+test("a key that is often overwritten does not make its neighbors more likely", async () => {
+  using client = await start(1, "1");
+  await load(client, "a:", 5000);
+  await load(client, "z:", 5000);
+  for (let i = 0; i < 100; i++)
+    await client.pipeline(Array.from({ length: 400 }, (_, n) => ["SET", "z", `${n}`.repeat(1 + (n % 9))]));
+  await expectHalves(client, "RANDOMKEY");
+}, 120_000);
+
+test("keys with one hash tag are as likely as others, in several groups and through any node", async () => {
+  using client = await start(3, "0", { shards: 16, groups: 4 });
+  await load(client, "a{tag}:", 5000);
+  await load(client, "z:", 5000);
+  await expectHalves(client, "RANDOMKEY");
+}, 120_000);
+
+test("a script chooses evenly in a shard of moderate size", async () => {
+  using client = await start(1, "1");
+  await load(client, "a:", 2500);
+  await load(client, "z:", 2500);
+  await expectHalves(client, "EVAL", "return redis.call('randomkey')", "0");
+}, 120_000);
+
+test("a script finds a key in several groups", async () => {
+  using client = await start(1, "0", { shards: 4, groups: 4 });
+  await load(client, "a:", 20_000);
+  expect(await client.call("EVAL", "return redis.call('randomkey')", "0")).toMatch(/\r\na:\d+$/);
+}, 120_000);
