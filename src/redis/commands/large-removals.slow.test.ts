@@ -174,7 +174,7 @@ const FILLS = {
 
 test.each([
   ["ZREMRANGEBYRANK k 0 17999", "zset", ":18000"],
-  ["ZREMRANGEBYLEX k - (00003000", "zset", ":3000"],
+  ["ZREMRANGEBYLEX k - (00006000", "zset", ":6000"],
   ["LREM k 1 absent", "list", ":0"],
   ["LREM k 0 00000001", "list", ":10000"],
   ["LREM k -9000 00000001", "list", ":9000"],
