@@ -75,6 +75,8 @@ export class Compactor {
   readonly #spans: SpanRequest[] = [];
   #running: Promise<void> | undefined;
   #garbage: ReadonlyMap<number, number> | undefined;
+  /** Resolves the last call of `removeGarbage`. */
+  #endRemoval: ((isDone: boolean) => void) | undefined;
   /** Level 0 tables up to this file number are due for a merge, because reads have searched them so often. */
   #readUpTo: number | undefined;
   #watched: readonly (readonly TableMeta[])[] | undefined;
@@ -144,13 +146,19 @@ export class Compactor {
 
   /**
    * Runs the merges that free enough of the measured `garbage` (see `CompactionView`), even if no level is
-   * full. Resolves when no compaction runs.
+   * full. Resolves with `true` when no compaction runs, or with `false` when one waits for disk space. Only
+   * one call may be in progress at a time.
    */
-  async removeGarbage(garbage: ReadonlyMap<number, number>): Promise<void> {
+  async removeGarbage(garbage: ReadonlyMap<number, number>): Promise<boolean> {
     this.#garbage = garbage;
     this.start();
-    await this.#running;
-    this.#garbage = undefined;
+    if (this.#running === undefined) {
+      this.#garbage = undefined;
+      return true;
+    }
+    return new Promise((resolve) => {
+      this.#endRemoval = resolve;
+    });
   }
 
   /**
@@ -217,6 +225,7 @@ export class Compactor {
           if (this.shortage === undefined)
             log.warn("compaction waits for disk space", { directory, error: messageOf(error) });
           this.shortage = messageOf(error);
+          this.#endRemoval?.(false);
           await health.retryDelay();
         }
         health.wake();
@@ -226,6 +235,8 @@ export class Compactor {
     } finally {
       this.shortage = undefined;
       this.#running = undefined;
+      this.#garbage = undefined;
+      this.#endRemoval?.(true);
       this.#readUpTo = undefined;
       this.#watched = undefined;
       if (health.refusal !== undefined) this.#rejectSpans();

@@ -234,6 +234,36 @@ test("steady overwrites cause no early flush, and their garbage is freed when th
   await engine.close();
 });
 
+/** Half of the values are overwritten, and the disk has no room for the merge that would free them. */
+async function withWaitingMerge(): Promise<Setting> {
+  const setting = await open(undefined, undefined, { tableBytes: 1_000_000, level1Bytes: 10_000_000 });
+  const { engine, fs } = setting;
+  await writeEach(engine, (batch, n) => batch.put(key(n), new Uint8Array(200)), 2000);
+  await engine.compact();
+  await writeEach(engine, (batch, n) => batch.put(key(n * 2), utf8("x")), 1000);
+  await engine.flush();
+  fs.capacityBytes = fs.usedBytes + 100_000;
+  await idle(setting, 10_000);
+  expect(engine.stats().tableBytes).toBeGreaterThan(400_000);
+  return setting;
+}
+
+test("a deletion frees space while an earlier merge of garbage waits for disk space", async () => {
+  const setting = await withWaitingMerge();
+  await writeEach(setting.engine, (batch) => batch.deleteRange(key(0), key(KEYS)), 1);
+  await idle(setting, HALF_A_MINUTE);
+  expect(setting.engine.stats().tableBytes).toBeLessThan(5000);
+  await setting.engine.close();
+});
+
+test("a merge of garbage that waits for disk space runs once there is some", async () => {
+  const setting = await withWaitingMerge();
+  setting.fs.capacityBytes = Number.POSITIVE_INFINITY;
+  await idle(setting, HALF_A_MINUTE);
+  expect(setting.engine.stats().tableBytes).toBeLessThan(300_000);
+  await setting.engine.close();
+});
+
 test("a damaged table does not end the process while nothing reads it", async () => {
   const { engine, fs } = await open();
   await writeEach(engine, (batch, n) => batch.put(key(n), new Uint8Array(50)));

@@ -27,7 +27,8 @@ export interface GarbageTimerHost extends SurveyHost {
   /** Whether sealed memtables wait for their flush, perhaps because the disk is full. */
   isFlushing(): boolean;
   flush(): Promise<void>;
-  removeGarbage(byTable: Garbage["byTable"]): Promise<void>;
+  /** See `Compactor.removeGarbage`. */
+  removeGarbage(byTable: Garbage["byTable"]): Promise<boolean>;
   fail(error: unknown): void;
 }
 
@@ -115,7 +116,8 @@ export class GarbageTimer {
       await host.flush();
       garbage = await this.#measure(weights);
     }
-    if (garbage.byTable.size > 0) await host.removeGarbage(garbage.byTable);
+    // While a merge waits for disk space, the checks go on, because the flush of a deletion may free some.
+    if (garbage.byTable.size > 0 && !(await host.removeGarbage(garbage.byTable))) this.start();
     if (host.levels.metas === tables) return;
     // The merges may have moved newer versions only one level closer to the old ones.
     this.start();
