@@ -51,6 +51,11 @@ export class PageCache {
     return this.#store.work;
   }
 
+  /** The number of pages that have been read from the store. */
+  get reads(): number {
+    return this.#reads;
+  }
+
   load(number: number): Page {
     const store = this.#store;
     const decoded = this.#decoded;

@@ -12,7 +12,10 @@ export interface Search {
   readonly lengthMax: number;
 }
 
-/** Returns the ranks of the items that pass the test, in the order of the search. Yields after each leaf. */
+/**
+ * Returns the ranks of the items that pass the test, in the order of the search. Yields after each leaf, and
+ * after each overflow page, because the values of one leaf can have a gigabyte.
+ */
 export function* findItems(
   cache: PageCache,
   root: Page,
@@ -22,26 +25,31 @@ export function* findItems(
   const lastRank = root.weight - 1;
   let examined = 0;
   const isDone = (): boolean => ranks.length >= countMax || examined >= lengthMax;
-  const searchLeaf = (leaf: Page): void => {
-    for (let i = 0, { length } = leaf; i < length && !isDone(); i++, examined++)
+  /** Skips the first `start` items, and stops after reading a long value. Returns the next `start`. */
+  const searchLeaf = (leaf: Page, start: number): number => {
+    const { length } = leaf;
+    let i = start;
+    for (const { reads } = cache; i < length && !isDone() && cache.reads === reads; i++, examined++)
       if (test(cache, leaf, isReverse ? length - 1 - i : i))
         ranks.push(isReverse ? lastRank - examined : examined);
+    return i;
   };
-  if (root.height === 0) searchLeaf(root);
-  else {
-    for (const number of leavesBelow(cache, root, isReverse)) {
-      searchLeaf(cache.peek(number));
-      if (isDone()) break;
+  for (const leaf of leavesOf(cache, root, isReverse)) {
+    for (let start = 0; start < leaf.length; ) {
+      start = searchLeaf(leaf, start);
+      if (isDone()) return ranks;
       yield;
     }
   }
   return ranks;
 }
 
-function* leavesBelow(cache: PageCache, page: Page, isReverse: boolean): Generator<number, void> {
+/** Each leaf is valid until the next one. */
+function* leavesOf(cache: PageCache, page: Page, isReverse: boolean): Generator<Page, void> {
+  if (page.height === 0) return yield page;
   for (let i = 0; i < page.length; i++) {
     const number = page.childNumber(isReverse ? page.length - 1 - i : i);
-    if (page.height === 1) yield number;
-    else yield* leavesBelow(cache, cache.load(number), isReverse);
+    if (page.height === 1) yield cache.peek(number);
+    else yield* leavesOf(cache, cache.load(number), isReverse);
   }
 }

@@ -246,6 +246,19 @@ test("a search does not read long values of another length", () => {
   expect(stored.reads).toBe(stored.usage.treePages);
 });
 
+test.each([100, 300])("a search of %d long values can pause after each one that it reads", (length) => {
+  const stored = storedList(length, () => new Uint8Array(900));
+  const value = new Uint8Array(900).fill(1);
+  const steps = stored.tree.find({ test: hasValue(value), isReverse: false, countMax: 1, lengthMax: length });
+  let readsMax = 0;
+  for (let isDone = false; !isDone; stored.reads = 0) {
+    isDone = steps.next().done === true;
+    readsMax = Math.max(readsMax, stored.reads);
+  }
+  // A leaf and a value.
+  expect(readsMax).toBeLessThanOrEqual(2);
+});
+
 test("a bulk removal merges sparse pages, but no more than fit into a log record", () => {
   const removed = new Uint8Array(500);
   const kept = removed.with(0, 1);
