@@ -182,6 +182,17 @@ test("a node and its replacement count as one", () => {
   expect(costOfLeaving(replacing, "n1")).toContain("2 nodes are left");
 });
 
+test("the cancellation of a replacement names a cure only if a member is down", () => {
+  const withOld = (standing: Node["standing"]): ClusterStatus => ({
+    ...replacing,
+    nodes: replacing.nodes.map((node) =>
+      node.id === "n3" ? { ...node, standing, state: "dead" } : { ...node, status: {} as NodeStatus },
+    ),
+  });
+  expect(costOfLeaving(withOld("member"), "n4")).toContain("n4 may be unable to leave while n3 is down. St");
+  expect(costOfLeaving(withOld("draining"), "n4")).toEndWith("nothing is served.");
+});
+
 test.each(["replace n3 n9", "replace n3 n3"])(
   "%s leaves its error to the cluster, without a warning",
   async (line) => {

@@ -97,10 +97,9 @@ export function costOfLeaving(status: ClusterStatus, node: string): string | und
   if (toleratedFailures === 0 && costs.length > 0 && !down.includes(node)) {
     costs.push(`Keep ${node} running until status shows that it holds no shards.`);
   }
-  if (leaving.replaces !== undefined && down.includes(leaving.replaces)) {
-    costs.push(
-      `${node} may be unable to leave while ${leaving.replaces} is down. ${howToRelieve(status, node)}`,
-    );
+  const cure = howToRelieve(status, node);
+  if (leaving.replaces !== undefined && down.includes(leaving.replaces) && cure !== undefined) {
+    costs.push(`${node} may be unable to leave while ${leaving.replaces} is down. ${cure}`);
   }
   return costs.length === 0 ? undefined : costs.join(" ");
 }
