@@ -43,9 +43,6 @@ export interface Pipeline {
   readonly seed?: number | undefined;
 }
 
-/** A sender draws `Pipeline.seed` below this bound. */
-export const SEEDS = 2 ** 32;
-
 /** Identifies a client that may block, so that the leader can wake it. */
 export interface Ticket {
   readonly node: NodeId;

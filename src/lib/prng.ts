@@ -11,12 +11,12 @@ export interface Random {
 
 /**
  * A small seeded generator (sfc32 state, seeding like splitmix). The same seed gives the same sequence on
- * every machine. It is not suitable for secrets.
+ * every machine. It is not suitable for secrets. Only the low 32 bits of `seed` count; `high` adds more.
  */
-export function seededRandom(seed: number): Random {
+export function seededRandom(seed: number, high = 0): Random {
   let a = seed >>> 0;
   let b = (seed ^ 0x9e3779b9) >>> 0;
-  let c = (seed ^ 0x85ebca6b) >>> 0;
+  let c = (seed ^ high ^ 0x85ebca6b) >>> 0;
   let counter = 1;
   const next = (): number => {
     const sum = (((a + b) >>> 0) + counter) >>> 0;

@@ -28,7 +28,6 @@ import {
   type Part,
   type Pipeline,
   type ScriptKeys,
-  SEEDS,
   type Step,
   type Ticket,
 } from "../../../protocol/client/call-codec.ts";
@@ -56,7 +55,7 @@ import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { prefetchElements } from "./prefetch-elements.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
 import { type Outcome, runSingleStep } from "./single-step.ts";
-import { StepRandom } from "./step-random.ts";
+import { drawSeed, StepRandom } from "./step-random.ts";
 import { enterStep, keysOfStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -219,7 +218,7 @@ export class RedisRunner implements CommandRunner {
       work,
       scripts,
       trial,
-      seed: pipeline.seed ?? this.#parkedSeeds.get(request) ?? this.#seeds.below(SEEDS),
+      seed: pipeline.seed ?? this.#parkedSeeds.get(request) ?? drawSeed(this.#seeds),
       commands: pipeline.steps.map(this.#commandOfStep),
       replies: [],
       scriptKeys: pipeline.wantsScriptKeys ? [] : undefined,

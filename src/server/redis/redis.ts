@@ -125,7 +125,9 @@ export class RedisServer implements RedisConnectionServer {
     this.guard = new CommandGuard(deps.handler, deps.env, work);
     this.clock = this.guard.clock;
     this.later = this.guard.later;
-    this.random = seededRandom(deps.env.clock.wallMs());
+    // The seed includes the node's name, so that nodes that start in the same millisecond get different
+    // random numbers.
+    this.random = seededRandom(deps.env.clock.wallMs(), Bun.hash.crc32(deps.info.node));
     this.log = deps.env.log;
     this.handler = this.guard.handler;
     this.access = deps.access;

@@ -2,7 +2,6 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { CommandRunner } from "../../../data/command-runner.ts";
 import type { Log } from "../../../env/env.ts";
 import { utf8 } from "../../../lib/bytes.ts";
-import { seededRandom } from "../../../lib/prng.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
 import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
@@ -35,9 +34,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     cursors,
     features: server.features,
     scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
-    // The seed includes the node's name, so that nodes that start in the same millisecond get different
-    // random numbers.
-    random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
+    random: server.random,
     replyBytesMax: server.limits.gatherBytesMax,
     pausedBytesMax: server.limits.heldBytesMax / 2,
     partBytes: server.limits.replyBytesPause / 4,

@@ -1,10 +1,4 @@
-import {
-  decodeResult,
-  isMultiBlock,
-  SEEDS,
-  type Step,
-  sizeOfStep,
-} from "../../../../protocol/client/call-codec.ts";
+import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import { coordinated } from "../../../../protocol/client/coordinated.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
@@ -19,6 +13,7 @@ import {
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
+import { drawSeed } from "../../../redis/runner/step-random.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
@@ -44,7 +39,7 @@ export function callOf(
   const steps: Step[] = [];
   let bytes = HEADER_BYTES;
   let wantsScriptKeys = false;
-  const seed = queued[0]!.seed ?? server.random.below(SEEDS);
+  const seed = queued[0]!.seed ?? drawSeed(server.random);
   for (const pending of queued) {
     pending.seed = seed + steps.length;
     steps.push(pending.step);
