@@ -1,3 +1,4 @@
+import type { ShardId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type KeyMutation } from "../../../protocol/log/mutations.ts";
 import { storedBytesOf } from "../../data/collection-header.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -5,16 +6,23 @@ import type { Overlay } from "./overlay.ts";
 
 /**
  * Whether the overlay's mutations from the index `start` on make their keyspace smaller, as a size limit
- * counts it. They must belong to one transaction, whose writes get `revision`.
+ * counts it. They must belong to one transaction, whose writes get `revision`. If `fullShards` is given, only
+ * their keys count, because space in one group is of no use to another.
  *
  * This reads each written key twice and rebuilds the overlay's index, so call it only in a full keyspace.
  */
-export function shrinksKeyspace(overlay: Overlay, start: number, revision: number): boolean {
+export function shrinksKeyspace(
+  overlay: Overlay,
+  start: number,
+  revision: number,
+  fullShards: ReadonlySet<ShardId> | undefined,
+): boolean {
   const mutations = overlay.mutations.slice(start);
   if (mutations.some(({ kind }) => kind === "clear")) return true;
   const written = new Map<string, KeyMutation>();
   for (const mutation of mutations)
-    if (isKeyMutation(mutation)) written.set(nameOfBytes(mutation.key), mutation);
+    if (isKeyMutation(mutation) && (fullShards?.has(mutation.shard) ?? true))
+      written.set(nameOfBytes(mutation.key), mutation);
   const size = (): number => {
     let bytes = 0;
     let failure: unknown;

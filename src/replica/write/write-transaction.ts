@@ -248,7 +248,8 @@ export class WriteTransaction implements Transaction {
       this.#needsRoom = true;
       return;
     }
-    if (unlessShrunk && shrinksKeyspace(this.#overlay, this.#savepoint, this.#revision)) return;
+    if (unlessShrunk && shrinksKeyspace(this.#overlay, this.#savepoint, this.#revision, this.fullShards))
+      return;
     this.onRefusal();
     throw keyspaceFull();
   }
