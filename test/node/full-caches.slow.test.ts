@@ -35,6 +35,7 @@ async function start(
     shards: 4,
     groups,
     engine: { memtableBytes: 512 * KIB },
+    timings: { tickMs: 5, requestTimeoutMs: 60_000 },
     secrets: () => ["s".repeat(32)],
   });
   admin = await connect({ addresses: nodes.map(({ port }) => `127.0.0.1:${port}`) });
@@ -101,6 +102,30 @@ test("writes that add far more than they send do not grow a full cache", async (
   );
   const sizes = replies.flat().map((reply) => Number(memoryIn(reply)[0]));
   expect(Math.max(...sizes)).toBeLessThan(1.05 * LIMIT + 2 * 200_000);
+});
+
+test("pipelines that begin with a deletion do not grow a full cache", async () => {
+  const bytes = 256 * KIB;
+  const cache = await start("1", "evict", { bytes });
+  for (let round = 0; round < 20; round++)
+    await cache.call("MSET", ...times(1000, (i) => [`key:${1e8 + 1000 * round + i}`, "v"]).flat());
+  await fits(bytes);
+  const script = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('info', 'memory')";
+  const writers = await Promise.all(times(16, () => database("1")));
+  await cache.pipeline([
+    ["SET", "large", "v".repeat(200 * KIB)],
+    ["EVAL", script, "1", "small", "v"],
+  ]);
+  const replies = await Promise.all(
+    writers.map((writer, i) =>
+      writer.pipeline([
+        ["DEL", `new${i}`],
+        ["EVAL", script, "1", `new${i}`, "v".repeat(50 * KIB)],
+      ]),
+    ),
+  );
+  const sizes = replies.map(([, info]) => Number(memoryIn(info!)[0]));
+  expect(Math.max(...sizes)).toBeLessThan(1.05 * bytes + 250 * KIB);
 });
 
 test.each(["in order", "at random"])(
@@ -190,6 +215,18 @@ test("of the steps across groups, only those that write to a full group are refu
     "+OK",
   ]);
   expect(await client.call("DBSIZE")).toBe(":6");
+});
+
+test("a deletion in a group that has room does not pay for a write to a full group", async () => {
+  const client = await start("0", "refuse", { groups: 4 });
+  const [full, other] = TAGS as [string, string];
+  await client.call("MSET", `${full}large`, "v".repeat(LIMIT / 4), `${full}old`, VALUE, `${other}old`, VALUE);
+  const script = "redis.call('del', KEYS[1]) return redis.call('set', KEYS[2], 'v', 'NX')";
+  const replace = (old: string) => client.call("EVAL", script, "2", old, `${full}new`);
+  expect(await replace(`${other}old`)).toStartWith("-OOM");
+  expect(await replace(`${full}old`)).toBe("+OK");
+  const move = "local v = redis.call('getdel', KEYS[1]) return redis.call('set', KEYS[2], v .. v)";
+  expect(await client.call("EVAL", move, "2", `${full}new`, `${other}new`)).toBe("+OK");
 });
 
 const memoryIn = (reply: string) =>

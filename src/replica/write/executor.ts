@@ -195,8 +195,11 @@ export class Executor implements EntryBuilder {
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
     const roomBytes = limited?.roomBytes ?? Number.POSITIVE_INFINITY;
+    // Without room, any other pipeline ends before its first step that adds data, which then has to wait.
+    const usesCredit =
+      roomBytes <= 0 && request.kind !== "restoreData" && needsRoom(request, this.#deps.runner);
     if (limited !== undefined) {
-      transaction.roomBytes = roomBytes > 0 ? roomBytes : limited.creditBytes;
+      transaction.roomBytes = usesCredit ? limited.creditBytes : roomBytes;
       if (limited.isFull) transaction.onRefusal = () => this.#deps.limits!.settings.refused(request.keyspace);
     }
     let response: WriteResponse;
@@ -214,8 +217,7 @@ export class Executor implements EntryBuilder {
       if (mustRunAgain(obstacle)) response = obstacle!;
       this.#log(stamp, response, encoder);
     }
-    if (roomBytes <= 0 && request.kind !== "restoreData" && needsRoom(request, this.#deps.runner))
-      limited!.spendCredit(transaction.addedBytes);
+    if (usesCredit) limited!.spendCredit(transaction.addedBytes);
     if (transaction.scope.hasMissed) this.#prefetchKeys(request);
     this.#count(encoder.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
