@@ -37,6 +37,78 @@ const CASES: readonly (readonly [string, string[][], boolean])[] = [
     true,
   ],
   [
+    "removes a field of a hash with pages, and adds less",
+    [
+      ["HDEL", "$hash", "field50"],
+      ["SET", "$events", text(60)],
+    ],
+    true,
+  ],
+  [
+    "pops an element of a list with pages, and adds less",
+    [
+      ["RPOP", "$list"],
+      ["SET", "$events", text(60)],
+    ],
+    true,
+  ],
+  [
+    "adds a page to a list, and deletes a little more",
+    [
+      ["RPUSH", "$short", text(400), text(400)],
+      ["DEL", "$string"],
+    ],
+    true,
+  ],
+  [
+    "replaces a list with a slightly shorter string",
+    [
+      ["DEL", "$list"],
+      ["SET", "$events", text(11_000)],
+    ],
+    true,
+  ],
+  [
+    "replaces a list with a slightly longer string",
+    [
+      ["DEL", "$list"],
+      ["SET", "$events", text(12_000)],
+    ],
+    false,
+  ],
+  [
+    "trims pages off a list, and adds a little less",
+    [
+      ["LTRIM", "$list", "100", "-1"],
+      ["SET", "$events", text(5400)],
+    ],
+    true,
+  ],
+  [
+    "trims pages off a list, and adds a little more",
+    [
+      ["LTRIM", "$list", "100", "-1"],
+      ["SET", "$events", text(6000)],
+    ],
+    false,
+  ],
+  [
+    "adds more within a page than it deletes",
+    [
+      ["SET", "$string", text(990)],
+      ["HSET", "$hash", "field50", text(150)],
+    ],
+    false,
+  ],
+  [
+    "copies a list, and deletes less",
+    [
+      ["COPY", "$list", "$events"],
+      ["DEL", "$string"],
+    ],
+    false,
+  ],
+  [
     "adds more than it deletes",
     [
       ["DEL", "$string"],
@@ -91,6 +163,7 @@ describe.each([1, 4])("with %d groups", (groups) => {
         ["SET", `${prefix}string`, text(1000)],
         ["HSET", `${prefix}hash`, ...FIELDS],
         ["RPUSH", `${prefix}list`, ...FIELDS],
+        ["RPUSH", `${prefix}short`, ...Array.from({ length: 4 }, () => text(400))],
       ]),
     ]);
     const admin = await connect({ addresses: [`127.0.0.1:${node.memory.port}`] });
