@@ -65,6 +65,17 @@ test.each([
   });
 });
 
+test.each([
+  "import redis://me:my hunter2 word@host",
+  "import redis://host?password=my hunter2",
+  "get k --user me hunter2",
+])("the error about %s does not name a word that may belong to a password", (line) => {
+  expect(parsed(line, "cli")).toEqual({
+    kind: "usage",
+    message: expect.stringMatching(/^too many arguments for '\w+'\. Put quotes/),
+  });
+});
+
 test("a key may begin with a dash after -- or in quotes, and a number may be negative", () => {
   for (const line of ["put -- -a -b", 'put "-a" "--if-absent"', "incr a -5", 'scan --from "-a"']) {
     expect(parsed(line).kind).toBe("action");

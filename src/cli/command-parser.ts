@@ -12,6 +12,7 @@ import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { excessArgument } from "../lib/excess-argument.ts";
 import { escapeControls } from "../lib/printable-text.ts";
+import { mayHoldSecret } from "../lib/secret-words.ts";
 import { type Action, type Command, type JobAction, type Options, UsageError } from "./command.ts";
 import { COMMAND_GROUPS } from "./commands.ts";
 import { addConnectionOptions, type ConnectionSettings } from "./connection-options.ts";
@@ -98,7 +99,7 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
       return parseLine(help < 0 ? [] : words.slice(help + 1), surface, name);
     }
     if (error.code === "commander.excessArguments")
-      return { kind: "usage", message: excessMessage(program, typed) + twin };
+      return { kind: "usage", message: excessMessage(program, typed, args) + twin };
     const shown = error.code === "commander.unknownCommand" ? withRedisSuggestions(program, error) : error;
     return { kind: "usage", message: usageMessage(shown, surface) };
   }
@@ -254,10 +255,13 @@ function optionBytes(options: Record<string, string | true>): Options {
   );
 }
 
-function excessMessage(program: CommanderCommand, typed: string): string {
+function excessMessage(program: CommanderCommand, typed: string, args: readonly string[]): string {
   const name = findCommand(typed)?.name ?? typed;
   const word = escapeControls(fromUtf8(toBytes(excessArgument(program))));
-  return `too many arguments for '${name}': unexpected "${word}". Put quotes around a value with spaces. See help ${name}.`;
+  // The word may be the rest of a password in a URL, or a password that was typed after the user's name.
+  const mayBeSecret = mayHoldSecret(args.join(" ")) || args.some((arg) => arg.startsWith("--user"));
+  const detail = mayBeSecret ? "" : `: unexpected "${word}"`;
+  return `too many arguments for '${name}'${detail}. Put quotes around a value with spaces. See help ${name}.`;
 }
 
 function usageMessage(error: CommanderError, surface: Surface): string {
