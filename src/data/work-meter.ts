@@ -16,6 +16,8 @@ import { TransactionAborted } from "./errors.ts";
  * The interface through which a command reports its work. `charge` and `hold` may throw `TransactionAborted`.
  */
 export interface Work {
+  /** Whether the command shares its limits with the other commands of a script or MULTI block. */
+  readonly isShared?: boolean;
   /** Accounts for one operation that processes `bytes` bytes. */
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
@@ -114,6 +116,10 @@ export class WorkMeter implements Work {
    */
   get elapsedMs(): number {
     return this.#current?.elapsedMs ?? 0;
+  }
+
+  get isShared(): boolean {
+    return this.#current?.subject === "script" || this.#current?.isTransaction === true;
   }
 
   get commandCpuMs(): number {

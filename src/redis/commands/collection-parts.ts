@@ -46,7 +46,10 @@ export function collectionCommands(
   }));
 }
 
-/** Adds `advice` to the error if the write `execute` exceeds a limit on its size or work. */
+/**
+ * Adds `advice` to the error if the write `execute` exceeds a limit on its size or work. In a script or MULTI
+ * block it adds nothing, because the earlier commands may be the cause.
+ */
 function advising(execute: Execute, advice: string): Execute {
   return (transaction, args, reply, environment) => {
     try {
@@ -55,7 +58,9 @@ function advising(execute: Execute, advice: string): Execute {
       if (typeof steps === "object") while (!steps.next().done) transaction.work.charge();
     } catch (error) {
       const isLimit = error instanceof TransactionAborted && error.response.error === "TOO_LARGE";
-      throw isLimit ? new TransactionAborted("TOO_LARGE", `${error.message}. ${advice}`) : error;
+      throw isLimit && !transaction.work.isShared
+        ? new TransactionAborted("TOO_LARGE", `${error.message}. ${advice}`)
+        : error;
     }
   };
 }

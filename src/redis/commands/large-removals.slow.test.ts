@@ -1,5 +1,6 @@
 /** The commands that remove much of a collection or search all of it: their results, and their work. */
 import { expect, spyOn, test } from "bun:test";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
@@ -225,4 +226,18 @@ test("a removal that exceeds a limit changes nothing, and its error says how to 
     expect(await client.call("ZRANGE", "k", "0", "-1")).toBe(before);
   }
   expect(await client.call("ZREMRANGEBYLEX", "k", "-", "(00018000")).toBe(":18000");
+});
+
+test("an oversized transaction or script gets no advice about the command that happens to reach the limit", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const script = "for i = 1, 70 do redis.call('XADD', '{s}' .. i, '*', 'f', string.rep('v', 400000)) end";
+  const tooLarge =
+    /^-ERR the writes and replies .* Divide the work into commands with fewer elements( script:|$)/;
+  expect(await client.call("EVAL", script, "1", "{s}")).toMatch(tooLarge);
+  const add = ["XADD", "{s}", "*", "f", "v".repeat(200)];
+  const edits = times(2, (i) => ["SETRANGE", `{s}${i}`, String(CALL_BYTES_MAX / 2 - 1), "v"]);
+  await client.call(...add);
+  expect((await client.pipeline([["MULTI"], ...edits, add, ["EXEC"]])).at(-1)).toMatch(
+    /^-ERR the edited values .*; nothing was changed$/,
+  );
 });
