@@ -3,7 +3,7 @@ import { featuresAt, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
-import { isKeyOf, type PossiblePositions, ScanCursors } from "./scan-cursors.ts";
+import { isKeyOf, type PossiblePositions, ScanCursors, type ScanPosition } from "./scan-cursors.ts";
 
 const CURRENT = featuresAt(() => THIS_PROGRAM.featureLevel);
 const LEVEL_5 = featuresAt(() => 5);
@@ -19,13 +19,16 @@ const place = (shard: number, key: string | undefined) => ({
   after: key === undefined ? undefined : utf8(key),
 });
 
+/** These tests do not tell the last key from the next. */
+const stopAt = (position: ScanPosition) => ({ ...position, next: position.after });
+
 test("a cursor gives its position, as often as it is asked", () => {
   const cursors = new ScanCursors(CURRENT, 4);
   const places = [place(0, "k"), place(1023, "k"), place(7, undefined)];
-  const given = places.map((each) => cursors.cursorOf(each));
+  const given = places.map((each) => cursors.cursorOf(stopAt(each)));
   expect(new Set(given).size).toBe(3);
   for (const _ of [1, 2]) expect(given.map((cursor) => cursors.positionOf(cursor))).toEqual(places);
-  expect(cursors.cursorOf(place(0, undefined))).toBe(0n);
+  expect(cursors.cursorOf(stopAt(place(0, undefined)))).toBe(0n);
   expect(given.every((cursor) => cursor > 0n && cursor <= Number.MAX_SAFE_INTEGER)).toBe(true);
 });
 
@@ -46,7 +49,7 @@ test("a cursor out of range has no position", () => {
 
 test("the cursor of a forgotten or unknown key gives its shard and hash", () => {
   const few = new ScanCursors(CURRENT, 2);
-  const [a, b, c] = ["a", "b", "c"].map((key) => few.cursorOf(place(3, key)));
+  const [a, b, c] = ["a", "b", "c"].map((key) => few.cursorOf(stopAt(place(3, key))));
   expect(shardsOf(few, a!, "a")).toContain(3);
   expect(shardsOf(few, a!, "b")).toEqual([]);
   expect(few.positionOf(b!)).toEqual(place(3, "b"));
@@ -54,18 +57,18 @@ test("the cursor of a forgotten or unknown key gives its shard and hash", () => 
   expect(shardsOf(new ScanCursors(CURRENT, 2), c!, "c")).toContain(3);
 
   const small = new ScanCursors(CURRENT, 100, 10);
-  const first = small.cursorOf({ shard: 0, after: new Uint8Array(6) });
-  const second = small.cursorOf({ shard: 1, after: new Uint8Array(6) });
+  const first = small.cursorOf(stopAt({ shard: 0, after: new Uint8Array(6) }));
+  const second = small.cursorOf(stopAt({ shard: 1, after: new Uint8Array(6) }));
   expect(small.positionOf(first)).toHaveProperty("candidates");
   expect(small.positionOf(second)).toEqual({ shard: 1, after: new Uint8Array(6) });
 });
 
 test("a position that is stored again becomes the newest", () => {
   const cursors = new ScanCursors(CURRENT, 2);
-  const a = cursors.cursorOf(place(0, "a"));
-  const b = cursors.cursorOf(place(0, "b"));
-  expect(cursors.cursorOf(place(0, "a"))).toBe(a);
-  cursors.cursorOf(place(0, "c"));
+  const a = cursors.cursorOf(stopAt(place(0, "a")));
+  const b = cursors.cursorOf(stopAt(place(0, "b")));
+  expect(cursors.cursorOf(stopAt(place(0, "a")))).toBe(a);
+  cursors.cursorOf(stopAt(place(0, "c")));
   expect(cursors.positionOf(a)).toEqual(place(0, "a"));
   expect(cursors.positionOf(b)).toHaveProperty("candidates");
 });
@@ -73,7 +76,7 @@ test("a position that is stored again becomes the newest", () => {
 test("the key of a position is copied", () => {
   const cursors = new ScanCursors(CURRENT, 2);
   const key = utf8("abc");
-  const cursor = cursors.cursorOf({ shard: 0, after: key });
+  const cursor = cursors.cursorOf(stopAt({ shard: 0, after: key }));
   key.fill(0);
   expect(cursors.positionOf(cursor)).toEqual(place(0, "abc"));
 });
@@ -81,7 +84,7 @@ test("the key of a position is copied", () => {
 test("every cursor has at most 14 digits, and names no later shard to a node of an earlier version", () => {
   const cursors = new ScanCursors(CURRENT, 0);
   for (let shard = 0; shard < SHARDS_MAX; shard++) {
-    const [start, inside] = [undefined, "k"].map((key) => cursors.cursorOf(place(shard, key)));
+    const [start, inside] = [undefined, "k"].map((key) => cursors.cursorOf(stopAt(place(shard, key))));
     expect(inside).toBeLessThan(10n ** 14n);
     expect(Number(inside! >> 43n)).toBeLessThanOrEqual(shard);
     expect(cursors.positionOf(start!)).toEqual(place(shard, undefined));
@@ -93,9 +96,11 @@ test("below feature level 6, cursors are those of the earlier versions, and they
   const [old, upgraded] = [new ScanCursors(LEVEL_5, 0), new ScanCursors(CURRENT, 0)];
   for (let shard = 0; shard < SHARDS_MAX; shard++) {
     const key = `k${shard}`;
-    const cursor = old.cursorOf(place(shard, key));
+    const cursor = old.cursorOf(stopAt(place(shard, key)));
     expect(cursor).toBe((BigInt(shard) << 43n) + (xxh64(utf8(key)) % 2n ** 43n));
     expect(shardsOf(upgraded, cursor, key)[0]).toBe(shard);
-    expect(upgraded.positionOf(old.cursorOf(place(shard, undefined)))).toEqual(place(shard, undefined));
+    expect(upgraded.positionOf(old.cursorOf(stopAt(place(shard, undefined))))).toEqual(
+      place(shard, undefined),
+    );
   }
 });

@@ -1,22 +1,23 @@
 /**
  * The cursors of SCAN. Redis clients expect a number, but a scan here continues after a key. So the number
- * stands for a shard and a hash of the last key that was returned. The hash 0 is the beginning of the shard,
+ * stands for a shard and the hash of a key. The hash 0 is the beginning of the shard,
  * so cursor 0 is the beginning of all keys.
  *
  * | layout | used | bits, from the highest |
  * |---|---|---|
- * | short | from feature level 6 on | the 3 low bits of the shard, its 7 high bits, 36 bits of the hash |
- * | long | below that level | 10 bits of the shard, 43 bits of the hash |
- * | first | by the first release | 10 bits of the shard, 53 bits of the hash |
+ * | short | from feature level 6 on | the 3 low bits of the shard, its 7 high bits, 36 bits of the next key's hash |
+ * | long | below that level | 10 bits of the shard, 43 bits of the last key's hash |
+ * | first | by the first release | 10 bits of the shard, 53 bits of the last key's hash |
  *
  * A short cursor has at most 14 digits, which is all that Lua's `tostring` prints. It is also a valid long
  * cursor, and a scan that began before an upgrade may bring either. Read as a long cursor, it names the same
  * or an earlier shard, so a node that cannot tell which it is can safely continue at that shard.
  *
- * The node that returned a cursor remembers its key. For any other node, and for this one after a restart or
- * much later, the hash is enough: the scan searches the shard for the key with that hash and continues after
- * it. If the key was deleted, the scan repeats at least that shard. Keys may then be returned twice, but none
- * that existed throughout is missed, which is what SCAN promises.
+ * The node that returned a cursor remembers its position. For any other node, and for this one after a
+ * restart or much later, the hash is enough: the scan searches the shard for the key with that hash. If the
+ * key was deleted, the scan repeats at least that shard. Keys may then be returned twice, but none that
+ * existed throughout is missed, which is what SCAN promises. Programs often delete the keys that a scan has
+ * returned, and rarely the next one. That is why a short cursor names the next key.
  */
 import type { Features } from "../../../protocol/features.ts";
 import { xxh64 } from "../../lib/hash.ts";
@@ -26,11 +27,16 @@ export interface ScanPosition {
   readonly shard: number;
   readonly after: Uint8Array | undefined;
 }
+/** Where a call has stopped. Within a shard, `next` is the key that follows `after`. */
+export interface ScanStop extends ScanPosition {
+  readonly next: Uint8Array | undefined;
+}
 /** A position whose key is known by its hash only. */
 export interface HashedPosition {
   readonly shard: number;
   readonly hash: bigint;
-  readonly hashBits: bigint;
+  /** Whether the key is the next one, and not the last returned one. */
+  readonly isShort: boolean;
 }
 /** The positions that a cursor may stand for, the earliest shard first. */
 export interface PossiblePositions {
@@ -62,11 +68,11 @@ export class ScanCursors {
   }
 
   /** The cursor of a position, whose key is copied. */
-  cursorOf({ shard, after }: ScanPosition): bigint {
+  cursorOf({ shard, after, next }: ScanStop): bigint {
     const isShort = this.#features.isActive("shortCursors");
     const base = isShort ? shortCursorOfShard(BigInt(shard)) : BigInt(shard) << LONG_HASH_BITS;
     if (after === undefined) return base;
-    const cursor = base + shortened(xxh64(after), isShort ? SHORT_HASH_BITS : LONG_HASH_BITS);
+    const cursor = base + shortened(xxh64(isShort ? next! : after), isShort);
     // Replaces another key with the same hash, and makes this one the newest.
     this.#forget(cursor);
     this.#positions.set(cursor, { shard, after: new Uint8Array(after) });
@@ -90,11 +96,11 @@ export class ScanCursors {
     const hashBits = isFirst ? FIRST_HASH_BITS : LONG_HASH_BITS;
     const shard = Number(cursor >> hashBits);
     if (lowBits(cursor, hashBits) === 0n) return { shard, after: undefined };
-    const long = hashedPosition(shard, cursor, LONG_HASH_BITS);
+    const long = hashedPosition(shard, cursor, false);
     if (cursor >> (SHARD_BITS + SHORT_HASH_BITS) > 0n) return { candidates: [long] };
     const shortShard = shard + Number((lowBits(cursor, LONG_HASH_BITS) >> SHORT_HASH_BITS) << LOW_SHARD_BITS);
     if (lowBits(cursor, SHORT_HASH_BITS) === 0n) return { shard: shortShard, after: undefined };
-    return { candidates: [long, hashedPosition(shortShard, cursor, SHORT_HASH_BITS)] };
+    return { candidates: [long, hashedPosition(shortShard, cursor, true)] };
   }
 
   #forget(cursor: bigint): void {
@@ -103,21 +109,21 @@ export class ScanCursors {
   }
 }
 
-export function isKeyOf({ hash, hashBits }: HashedPosition, key: Uint8Array): boolean {
-  return shortened(xxh64(key), hashBits) === hash;
+export function isKeyOf({ hash, isShort }: HashedPosition, key: Uint8Array): boolean {
+  return shortened(xxh64(key), isShort) === hash;
 }
 
 function shortCursorOfShard(shard: bigint): bigint {
   return (lowBits(shard, LOW_SHARD_BITS) << LONG_HASH_BITS) + ((shard >> LOW_SHARD_BITS) << SHORT_HASH_BITS);
 }
 
-function hashedPosition(shard: number, cursor: bigint, hashBits: bigint): HashedPosition {
-  return { shard, hash: shortened(cursor, hashBits), hashBits };
+function hashedPosition(shard: number, cursor: bigint, isShort: boolean): HashedPosition {
+  return { shard, hash: shortened(cursor, isShort), isShort };
 }
 
 /** Never 0, which stands for the beginning of a shard. */
-function shortened(hash: bigint, bits: bigint): bigint {
-  return lowBits(hash, bits) || 1n;
+function shortened(hash: bigint, isShort: boolean): bigint {
+  return lowBits(hash, isShort ? SHORT_HASH_BITS : LONG_HASH_BITS) || 1n;
 }
 
 function lowBits(number: bigint, bits: bigint): bigint {

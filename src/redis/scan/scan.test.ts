@@ -51,7 +51,7 @@ async function step(client: RawClient, cursor: string, options = ""): Promise<[s
   return [words[2]!, words.slice(4, -3).filter((_, i) => i % 2 === 1)];
 }
 
-test("any node can continue a scan, even after the last key was deleted, and no key is missed", async () => {
+test("any node can continue a scan, even after the key of its cursor was deleted, and no key is missed", async () => {
   const servers = await startNodes(3, "forward");
   const clients = await Promise.all(servers.map(({ port }) => RawClient.connect(port)));
   const { handler } = servers[0]!;
@@ -69,7 +69,9 @@ test("any node can continue a scan, even after the last key was deleted, and no 
       const [next, keys] = await step(client, cursor, `count ${1 + random.below(9)}`);
       for (const key of keys) seen.add(key);
       if (round % 2 === 1) {
-        const victim = keys.at(-1) ?? `k${random.below(200)}`;
+        // The cursor names the key that follows the returned ones, or one of those below feature level 6.
+        const [, [following]] = await step(client, next, "count 1");
+        const victim = (random.below(2) === 0 ? following : keys.at(-1)) ?? `k${random.below(200)}`;
         await handler.delete(victim);
         there.delete(victim);
         await handler.put(`new${steps}`, EMPTY);
@@ -81,6 +83,22 @@ test("any node can continue a scan, even after the last key was deleted, and no 
     for (const key of there) expect([round, key, seen.has(key)]).toEqual([round, key, true]);
     if (round % 2 === 0) expect(seen.size).toBe(200);
   }
+});
+
+test("a scan that alternates between nodes and deletes what it gets returns no key twice", async () => {
+  const servers = await startNodes(3, "forward");
+  const clients = await Promise.all(servers.map(({ port }) => RawClient.connect(port)));
+  const { handler } = servers[0]!;
+  await handler.putAll(300, (i) => [`k${i}`, EMPTY]);
+  const seen: string[] = [];
+  let [cursor, steps] = ["0", 0];
+  do {
+    const [next, keys] = await step(clients[steps++ % 3]!, cursor, "count 7");
+    seen.push(...keys);
+    if (keys.length > 0) await handler.delete(keys.at(-1)!);
+    cursor = next;
+  } while (cursor !== "0" && steps < 300);
+  expect([seen.length, new Set(seen).size]).toEqual([300, 300]);
 });
 
 test("a scan on one node without deletions returns each key once", async () => {

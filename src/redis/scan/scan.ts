@@ -10,7 +10,7 @@ import type { KeyValue, Scan } from "../../../protocol/messages.ts";
 import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { ScanPage } from "../../data/transaction.ts";
 import type { RequestSeries, Scope } from "../translation.ts";
-import { isKeyOf, type PossiblePositions, type ScanPosition } from "./scan-cursors.ts";
+import { isKeyOf, type PossiblePositions, type ScanPosition, type ScanStop } from "./scan-cursors.ts";
 
 export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
 /** Copies borrowed bytes for the reply, and counts them against its size limit. */
@@ -121,54 +121,58 @@ export function* scanFrom(
   range: KeyRange,
   limit: number,
   visit: (entry: KeyValue) => void,
-): Scanning<ScanPosition | undefined> {
+): Scanning<ScanStop | undefined> {
   const listed = scope.listedShards();
   let shard: ShardId | undefined;
-  let after: Uint8Array | undefined;
-  if ("candidates" in position) ({ shard, after } = yield* findPosition(position, scope.shards(), range));
+  /** `undefined`: the shard has no further key. */
+  let start: Uint8Array | undefined = range.start;
+  if ("candidates" in position) ({ shard, start } = yield* findPosition(position, scope.shards(), range));
   else if (position.after !== undefined) {
     // A shard that was begun is finished, even if its leader has changed.
     const shards = scope.shards();
     shard = shards.find((id) => id === position.shard) ?? shards[0];
-    after = position.after;
+    start = keyAfter(position.after);
   } else {
     if (position.shard === 0 && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit)))
       return undefined;
     shard = listed.find((id) => id >= position.shard);
   }
   let left = limit;
-  const count = (entry: KeyValue): undefined => {
-    left--;
-    visit(entry);
+  let after: Uint8Array | undefined;
+  const count = (entry: KeyValue): "stop" | undefined => {
+    if (left === 0) return "stop";
+    if (--left === 0) after = new Uint8Array(entry.key);
+    return void visit(entry);
   };
   for (let scanned = 0; shard !== undefined && left > 0 && scanned < SCANNED_SHARDS_MAX; scanned++) {
-    const start = after === undefined ? range.start : keyAfter(after);
-    after = start && (yield* scanRange({ start, end: range.end, shard, limit: left }, count));
-    if (after === undefined) shard = listed.find((id) => id > shard!);
+    const next = start && (yield* scanRange({ start, end: range.end, shard, limit: left + 1 }, count));
+    if (next !== undefined) return { shard, after, next };
+    shard = listed.find((id) => id > shard!);
+    start = range.start;
   }
-  return shard === undefined ? undefined : { shard, after };
+  return shard === undefined ? undefined : { shard, after: undefined, next: undefined };
 }
 
 /**
- * Searches for the key of a cursor that this node does not remember. If the key was deleted, the scan repeats
- * the earliest shard that the cursor may stand for.
+ * Searches for the key of a cursor that this node does not remember, and returns where the scan starts. If
+ * the key was deleted, the scan repeats the earliest shard that the cursor may stand for.
  */
 function* findPosition(
   { candidates }: PossiblePositions,
   shards: readonly ShardId[],
   range: KeyRange,
-): Scanning<{ readonly shard: ShardId | undefined; readonly after: Uint8Array | undefined }> {
+): Scanning<{ readonly shard: ShardId | undefined; readonly start: Uint8Array | undefined }> {
   let earliest: ShardId | undefined;
   for (const candidate of candidates) {
     const shard = shards.find((id) => id === candidate.shard);
     if (shard === undefined) continue;
-    const after = yield* scanRange({ ...range, shard }, ({ key }) =>
+    const found = yield* scanRange({ ...range, shard }, ({ key }) =>
       isKeyOf(candidate, key) ? "stop" : undefined,
     );
-    if (after !== undefined) return { shard, after };
+    if (found !== undefined) return { shard, start: candidate.isShort ? found : keyAfter(found) };
     earliest ??= shard;
   }
-  return { shard: earliest ?? shards[0], after: undefined };
+  return { shard: earliest ?? shards[0], start: range.start };
 }
 
 /**
