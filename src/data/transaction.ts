@@ -6,9 +6,11 @@
  */
 
 import type { WrittenRecord } from "../../protocol/client/call-codec.ts";
+import type { KeyPlace } from "../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Splice } from "../../protocol/log/mutations.ts";
 import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
+import type { Random } from "../lib/prng.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
 import type { KeptPages } from "./tree/kept-pages.ts";
@@ -52,6 +54,12 @@ export interface Transaction extends PageStore {
    * to the caller.
    */
   scan(shard: ShardId, range: KeyRange): ScanPage;
+
+  /**
+   * Chooses a place about evenly among the stored keys of all shards, without the pending writes.
+   * `undefined`: there is none, or the keys are not on this node.
+   */
+  randomPlace(random: Random): KeyPlace | undefined;
 
   /**
    * Sets a key to a string. If the key held a collection, its pages are deleted. `deadline` must be after

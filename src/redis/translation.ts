@@ -2,7 +2,7 @@
  * A command as native requests. A connection sends them to any shards or to a leaderless keyspace. In MULTI,
  * a pipeline or a script, the same requests execute on the transaction.
  */
-import type { Count } from "../../protocol/client/count-messages.ts";
+import type { Count, KeyPlace } from "../../protocol/client/count-messages.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
@@ -70,6 +70,8 @@ export interface Scope {
    * scan.
    */
   countedRanges?(): readonly ShardRange[] | undefined;
+  /** See `Transaction.randomPlace`. A connection asks the leaders with `count` instead. */
+  randomPlace?(random: Random): KeyPlace | undefined;
   shardOf(key: Uint8Array): ShardId;
 }
 

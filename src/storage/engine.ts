@@ -296,7 +296,7 @@ export interface Engine {
    */
   estimate(gte: Uint8Array, lt: Uint8Array): RangeEstimate;
   /**
-   * Offers the stored keys in the range of a lottery. Chances ignore that newer entries hide some of them.
+   * Offers the stored keys in the ranges of a lottery. Chances ignore that newer entries hide some of them.
    */
   offerKeys(lottery: KeyLottery): void;
   snapshot(): Snapshot;

@@ -25,6 +25,9 @@ import { Table } from "./table/table.ts";
 import type { TableCache } from "./table/table-cache.ts";
 import { ValueCache } from "./value-cache.ts";
 
+/** A lottery counts the keys of a range up to this size, because sizes are known only in whole blocks. */
+const COUNTED_BYTES_MAX = 16 * 1024;
+
 /** A seek counts as this many gets, because searching a table takes 1.5 µs in a seek and 0.2 µs in a get. */
 const GETS_PER_SEEK = 8;
 
@@ -178,37 +181,51 @@ export class Levels {
   }
 
   estimate(gte: Uint8Array, lt: Uint8Array, sum: RangeEstimate): void {
-    const name = `${gte.length} ${nameOfBytes(gte)}${nameOfBytes(lt)}`;
     for (const run of this.#version.runs) {
       for (const table of run.tables.slice(run.firstNotBelow(gte))) {
         if (compareBytes(table.meta.smallestKey, lt) >= 0) break;
-        const known = this.#estimates.get(table) ?? new Map<string, RangeEstimate>();
-        const part = known.get(name) ?? estimateTable(table, gte, lt);
-        this.#estimates.set(table, known.set(name, part));
-        addEstimate(sum, part);
+        addEstimate(sum, this.#estimateOf(table, gte, lt));
       }
       const first = run.tableOf(gte);
       if (first !== undefined && newestCovering(first, gte, SEQUENCE_MAX) !== 0) return;
     }
   }
 
-  /** Offers each table that has keys in the range of `lottery`. */
+  #estimateOf(table: Table, gte: Uint8Array, lt: Uint8Array): RangeEstimate {
+    const name = `${gte.length} ${nameOfBytes(gte)}${nameOfBytes(lt)}`;
+    const known = this.#estimates.get(table) ?? new Map<string, RangeEstimate>();
+    const part = known.get(name) ?? estimateTable(table, gte, lt);
+    this.#estimates.set(table, known.set(name, part));
+    return part;
+  }
+
+  /** Offers each table for each range of `lottery` in which it has keys. */
   offerKeys(lottery: KeyLottery): void {
-    const { gte, lt, measure, random } = lottery;
-    for (const run of this.#version.runs) {
-      for (const { meta, reader } of run.tables.slice(run.firstNotBelow(gte))) {
-        if (compareBytes(meta.smallestKey, lt) >= 0) break;
-        const start = compareBytes(gte, meta.smallestKey) <= 0 ? 0 : reader.bytesBefore(gte);
-        const bytes = (endsBefore(meta, lt) ? meta.bytes : reader.bytesBefore(lt)) - start;
-        if (measure === "bytes")
-          lottery.offer(bytes, () => reader.keyBefore(start + random.float() * bytes) ?? meta.smallestKey);
-        else
-          lottery.offer(
-            ((meta.entries - meta.overwritten - meta.tombstones) * bytes) / meta.bytes,
-            () => reader.placeAmongKeys(gte, lt, random) ?? meta.smallestKey,
-          );
+    for (const [range, [gte, lt]] of lottery.ranges.entries()) {
+      for (const run of this.#version.runs) {
+        for (const table of run.tables.slice(run.firstNotBelow(gte))) {
+          if (compareBytes(table.meta.smallestKey, lt) >= 0) break;
+          this.#offerTable(table, lottery, range);
+        }
       }
     }
+  }
+
+  #offerTable(table: Table, lottery: KeyLottery, range: number): void {
+    const { meta, reader } = table;
+    const { random } = lottery;
+    const [gte, lt] = lottery.ranges[range]!;
+    const start = compareBytes(gte, meta.smallestKey) <= 0 ? 0 : reader.bytesBefore(gte);
+    const bytes = (endsBefore(meta, lt) ? meta.bytes : reader.bytesBefore(lt)) - start;
+    if (lottery.measure === "bytes") {
+      lottery.offer(range, bytes, () => reader.keyBefore(start + random.float() * bytes) ?? meta.smallestKey);
+      return;
+    }
+    const keys =
+      bytes <= COUNTED_BYTES_MAX
+        ? Math.max(0, this.#estimateOf(table, gte, lt).keys)
+        : ((meta.entries - meta.overwritten - meta.tombstones) * bytes) / meta.bytes;
+    lottery.offer(range, keys, () => reader.placeAmongKeys(gte, lt, random) ?? meta.smallestKey);
   }
 
   /**

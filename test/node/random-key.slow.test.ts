@@ -73,11 +73,22 @@ test("keys with one hash tag are as likely as others, in several groups and thro
   await expectHalves(client, "RANDOMKEY");
 }, 120_000);
 
-test("a script chooses evenly in a shard of moderate size", async () => {
-  using client = await start(1, "1");
-  await load(client, "a:", 2500);
-  await load(client, "z:", 2500);
-  await expectHalves(client, "EVAL", "return redis.call('randomkey')", "0");
+test.each(["EVAL", "EVAL_RO"])(
+  "%s chooses evenly, also with a hash tag",
+  async (command) => {
+    using client = await start(1, "0");
+    await load(client, "a{tag}:", 15_000);
+    await load(client, "z:", 15_000);
+    await expectHalves(client, command, "return redis.call('randomkey')", "0");
+  },
+  120_000,
+);
+
+test("every key of a small database in a table can be chosen", async () => {
+  using client = await start(1, "0");
+  await client.pipeline(Array.from({ length: 20 }, (_, i) => ["SET", `k${i}`, "v"]));
+  await compact();
+  expect(new Set(await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]))).size).toBe(20);
 }, 120_000);
 
 test("a script finds a key in several groups", async () => {

@@ -1,5 +1,6 @@
 import type { MultiBlock, Pipeline, PublishedMessage } from "../../../protocol/client/call-codec.ts";
 import { callerOf } from "../../../protocol/client/caller.ts";
+import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -12,6 +13,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { broken } from "../../lib/assert.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
@@ -283,6 +285,10 @@ export class Execution implements Environment, ScriptCaller {
 
   listedShards(): readonly ShardId[] {
     return this.shards();
+  }
+
+  randomPlace(random: Random): KeyPlace | undefined {
+    return this.#transaction.randomPlace(random);
   }
 
   prefersMergedScans(): boolean {

@@ -11,41 +11,33 @@ import type { Random } from "../../lib/prng.ts";
 import type { Scope, WriteReply } from "../translation.ts";
 import { ALL_KEYS, type Scanning, scanRange } from "./scan.ts";
 
-/** Among at most this many keys, a single scan chooses. */
-const FEW_KEYS = 256;
 /** The scan from a place moves by fewer keys than this. A block has at most about as many. */
 const STEPS_MAX = 1000;
-/** Without a place, as in a transaction, the choice is among this many keys at the beginning of a shard. */
-const SHARD_KEYS_MAX = 10_000;
+/** Without a place, the choice is among this many keys at the beginning of a shard. */
+const SHARD_KEYS_MAX = 500;
 
 export function* randomKey(scope: Scope): Generator<Scan | Count, WriteReply, never> {
   const { random, features } = scope.node;
-  const shards = scope.shards();
-  const first = yield* chooseAmongFirst(shards.length === 1 ? shards[0] : undefined, FEW_KEYS, random);
-  let key = first.isComplete ? first.key : undefined;
-  if (!first.isComplete) {
-    const ranges = features.isActive("randomPlaces") ? scope.countedRanges?.() : undefined;
-    const place = yield* randomPlace(ranges ?? [], random);
-    key = place && (yield* moveFrom(place, random));
-    // The leaders choose no place if their samples miss all keys of the database.
-    for (let i = 0, start = random.below(shards.length); key === undefined && i < shards.length; i++)
-      ({ key } = yield* chooseAmongFirst(shards[(start + i) % shards.length], SHARD_KEYS_MAX, random));
-  }
+  const ranges = features.isActive("randomPlaces") ? scope.countedRanges?.() : undefined;
+  const place = ranges === undefined ? scope.randomPlace?.(random) : yield* randomPlace(ranges, random);
+  // The samples of a leader may miss all keys of a small database.
+  const key =
+    (place && (yield* moveFrom(place, random))) ?? (yield* chooseInFirstShard(scope.shards(), random));
   return (reply) => (key === undefined ? reply.nullBulk() : reply.bulk(key));
 }
 
-/** Chooses evenly among the first `limit` keys. `isComplete`: there are no others. */
-function* chooseAmongFirst(
-  shard: ShardId | undefined,
-  limit: number,
-  random: Random,
-): Scanning<{ readonly key: Uint8Array | undefined; readonly isComplete: boolean }> {
-  let key: Uint8Array | undefined;
+/** Starts at a random shard, and chooses in the first one that has keys. */
+function* chooseInFirstShard(shards: readonly ShardId[], random: Random): Scanning<Uint8Array | undefined> {
+  const first = random.below(shards.length);
+  let chosen: Uint8Array | undefined;
   let seen = 0;
-  const last = yield* scanRange({ ...ALL_KEYS, shard, limit }, (entry) => {
-    if (random.below(++seen) === 0) key = new Uint8Array(entry.key);
-  });
-  return { key, isComplete: last === undefined };
+  for (let i = 0; i < shards.length && seen === 0; i++) {
+    const shard = shards[(first + i) % shards.length];
+    yield* scanRange({ ...ALL_KEYS, shard, limit: SHARD_KEYS_MAX }, ({ key }) => {
+      if (random.below(++seen) === 0) chosen = new Uint8Array(key);
+    });
+  }
+  return chosen;
 }
 
 /** Takes the place of one response, with a chance in proportion to the keys that the response covers. */

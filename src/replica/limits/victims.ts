@@ -146,7 +146,7 @@ export class Victims {
   }
 
   #sample(shard: ShardId, budget: CountBudget): void {
-    const start = this.#data.keyLottery(shard, this.#part.keyspace, "bytes", this.#random).draw();
+    const start = this.#data.keyLottery([shard], this.#part.keyspace, "bytes", this.#random).draw();
     this.#run(shard, SECTIONS.values, start, budget);
   }
 

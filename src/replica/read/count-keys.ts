@@ -1,7 +1,9 @@
 /** Answers a `count` from the counters of a group, or from the engine's estimates. */
+
 import type { Count, Counted, CountState } from "../../../protocol/client/count-messages.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import { shardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import { seededRandom } from "../../lib/prng.ts";
 import { addEstimate, emptyEstimate } from "../../storage/range-estimate.ts";
 import type { GroupData } from "../state/group-data.ts";
 import type { ReadTime } from "./read-transaction.ts";
@@ -9,13 +11,15 @@ import type { ReadTime } from "./read-transaction.ts";
 export const COUNTED_ENTRIES_PER_SLICE = 4096;
 /** The estimate of a shard takes about as long as reading this many entries. */
 const ENTRIES_PER_ESTIMATE = 512;
+const PLACE_SHARDS_PER_SLICE = 64;
 
 /**
  * `undefined`: a key has expired by the clock but not by the log, so an entry must advance the log time
  * first.
  */
 export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTime>): Counted | undefined {
-  const { keyspace, isExact } = request;
+  const { keyspace, isExact, placeSeed } = request;
+  if (placeSeed !== undefined) return countWithPlace(data, request, placeSeed);
   const overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
   const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
   const sum = emptyEstimate();
@@ -41,6 +45,22 @@ export function countKeys(data: GroupData, request: Count, time: Readonly<ReadTi
   }
   const [keys, expiring, bytes] = [whole(sum.keys), whole(sum.expiring), whole(sum.bytes)];
   return { kind: "counted", next, state, keys, expiring, bytes };
+}
+
+function countWithPlace(data: GroupData, request: Count, seed: number): Counted {
+  const all = countedShards(data, request);
+  const shards = all.slice(0, PLACE_SHARDS_PER_SLICE);
+  const { keys, place } = data.randomPlace(shards, request.keyspace, seededRandom(seed));
+  const next = shardId(request.shard + shards.length);
+  return {
+    kind: "counted",
+    next,
+    state: shards.length < all.length ? "paused" : "done",
+    keys,
+    expiring: 0,
+    bytes: 0,
+    place,
+  };
 }
 
 /** The shards of the request that the group serves. */

@@ -24,7 +24,6 @@ import type { TurnBudget } from "../turn-budget.ts";
 import { Overlay } from "../write/overlay.ts";
 import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
 import { MergedScans } from "./merged-scans.ts";
-import { randomPlace } from "./random-place.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
@@ -100,9 +99,7 @@ export class GroupReader {
     let response: ClientResponse;
     switch (request.kind) {
       case "count":
-        return request.placeSeed === undefined
-          ? countKeys(machine.data, request, time)
-          : randomPlace(machine.data, request);
+        return countKeys(machine.data, request, time);
       case "explain":
         return this.#explain(home, request, time);
       case "watchStart":

@@ -1,3 +1,4 @@
+import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
@@ -5,6 +6,7 @@ import { DataError } from "../../data/errors.ts";
 import { endOf, fieldExpiryOf, firstDeadlineOf, mayExpireBetween } from "../../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ReadSnapshot, ScanPage, Transaction } from "../../data/transaction.ts";
 import type { Work } from "../../data/work-meter.ts";
+import type { Random } from "../../lib/prng.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -128,6 +130,10 @@ export class ReadTransaction implements Transaction {
 
   touch(key: Uint8Array): void {
     this.#data.touch(this.scope.shardOf(key), this.keyspace, key);
+  }
+
+  randomPlace(random: Random): KeyPlace | undefined {
+    return this.#data.randomPlace(this.scope.useAll(), this.keyspace, random).place;
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {

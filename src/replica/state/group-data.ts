@@ -1,3 +1,4 @@
+import type { Counted } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { type ImportKind, importKindOf } from "../../../protocol/import-marks.ts";
 import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/log/mutations.ts";
@@ -22,6 +23,7 @@ import {
   type Bank,
   type EngineKeys,
   pageNumberOf,
+  prefixBytesOf,
   SECTIONS,
   type Section,
   spanOfShards,
@@ -322,11 +324,34 @@ export class GroupData {
     return this.#buffer.reader().estimate(...this.#keys.keyspaceSpan(shard, keyspace, section));
   }
 
-  /** Returns a lottery for an engine key at which to start sampling the values of a keyspace. */
-  keyLottery(shard: ShardId, keyspace: KeyspaceId | undefined, measure: Measure, random: Random): KeyLottery {
-    const lottery = new KeyLottery(...this.#keys.keyspaceSpan(shard, keyspace), measure, random);
+  /**
+   * Returns a lottery for an engine key at which to start sampling the values of a keyspace in some shards.
+   */
+  keyLottery(
+    shards: readonly ShardId[],
+    keyspace: KeyspaceId | undefined,
+    measure: Measure,
+    random: Random,
+  ): KeyLottery {
+    const lottery = new KeyLottery(
+      shards.map((shard) => this.#keys.keyspaceSpan(shard, keyspace)),
+      measure,
+      random,
+    );
     this.#buffer.reader().offerKeys(lottery);
     return lottery;
+  }
+
+  /** Chooses a place about evenly among the keys of some shards, and estimates their number roughly. */
+  randomPlace(
+    shards: readonly ShardId[],
+    keyspace: KeyspaceId | undefined,
+    random: Random,
+  ): Pick<Counted, "keys" | "place"> {
+    const lottery = this.keyLottery(shards, keyspace, "keys", random);
+    const shard = shards[lottery.winningRange];
+    const start = lottery.draw()?.subarray(prefixBytesOf(keyspace)) ?? new Uint8Array(0);
+    return { keys: Math.ceil(lottery.total), place: shard === undefined ? undefined : { shard, start } };
   }
 
   /**

@@ -8,6 +8,7 @@ export interface StoredKeys
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
   readonly touch?: GroupData["touch"];
+  readonly randomPlace?: GroupData["randomPlace"];
   readonly pages?: GroupData["pages"];
   readonly prepareScan?: GroupData["prepareScan"];
   readonly counters?: Pick<GroupData["counters"], "find"> | undefined;

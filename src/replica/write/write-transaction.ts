@@ -1,4 +1,5 @@
 import type { WrittenRecord } from "../../../protocol/client/call-codec.ts";
+import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
@@ -25,6 +26,7 @@ import {
 } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
+import type { Random } from "../../lib/prng.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { hasImportMark, MARK_KEY, MARK_KEYSPACE, markMutation } from "../state/import-mark.ts";
@@ -252,6 +254,10 @@ export class WriteTransaction implements Transaction {
       return;
     this.onRefusal();
     throw keyspaceFull();
+  }
+
+  randomPlace(random: Random): KeyPlace | undefined {
+    return this.#data.randomPlace?.(this.scope.useAll(), this.keyspace, random).place;
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {

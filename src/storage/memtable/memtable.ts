@@ -302,20 +302,21 @@ export class Memtable {
     }
   }
 
-  /** Offers a sample of the keys in the range of `lottery`. */
+  /** Offers a sample of the keys in the ranges of `lottery`. */
   offerKeys(lottery: KeyLottery): void {
-    const { gte, lt, measure, random } = lottery;
+    const { measure, random } = lottery;
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
       this.#data.read(entry, (1 + random.below(this.#count)) * NODE_INTS);
-      if (entry.tombstone || compareEntryKey(entry, gte) < 0 || compareEntryKey(entry, lt) >= 0) continue;
+      const range = entry.tombstone ? -1 : lottery.rangeOf(entry);
+      if (range < 0) continue;
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = entry;
       const key = (): Uint8Array => keyBytes.slice(keyStart, keyEnd);
       // A key counts once, however often it was overwritten.
       if (measure === "keys" && this.newest(key()).entry!.sequence !== entry.sequence) continue;
       const weight = measure === "keys" ? 1 : keyEnd - keyStart + valueEnd - valueStart;
-      lottery.offer((weight * this.#count) / samples, key);
+      lottery.offer(range, (weight * this.#count) / samples, key);
     }
   }
 

@@ -141,8 +141,10 @@ export class MemoryEngine implements Engine {
   }
 
   offerKeys(lottery: KeyLottery): void {
-    const [first, end] = [lowerBound(this.#entries, lottery.gte), lowerBound(this.#entries, lottery.lt)];
-    lottery.offer(end - first, () => this.#entries[first + lottery.random.below(end - first)]!.key);
+    for (const [range, [gte, lt]] of lottery.ranges.entries()) {
+      const [first, end] = [lowerBound(this.#entries, gte), lowerBound(this.#entries, lt)];
+      lottery.offer(range, end - first, () => this.#entries[first + lottery.random.below(end - first)]!.key);
+    }
   }
 
   getEntryAtOnce(key: Uint8Array): StoredEntry | undefined {
