@@ -413,8 +413,9 @@ export class GroupData {
   /**
    * Applies a mutation at the current revision. Reads see a `splice` or `setDeadline` only after
    * `flushEdits`.
+   * One mutation may copy tens of thousands of pages, and calls `pageCopied` after each.
    */
-  apply(mutation: Mutation): void {
+  apply(mutation: Mutation, pageCopied?: () => void): void {
     if (!hasShard(this.#shards, mutation.shard))
       broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);
     if (mutation.keyspace === MARK_KEYSPACE) this.#importKind = undefined;
@@ -443,7 +444,7 @@ export class GroupData {
       case "notify":
         return;
       default:
-        this.#applyToPages(mutation);
+        this.#applyToPages(mutation, pageCopied);
     }
   }
 
@@ -511,7 +512,7 @@ export class GroupData {
     return keyspaceShards;
   }
 
-  #applyToPages(mutation: PageMutation): void {
+  #applyToPages(mutation: PageMutation, pageCopied: (() => void) | undefined): void {
     const { shard, keyspace, id } = mutation;
     const keys = this.#keys;
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
@@ -540,6 +541,7 @@ export class GroupData {
         for (const [page, value] of this.pages(mutation.fromShard, keyspace, mutation.fromId, 0)) {
           this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
           this.rewrittenBytes += value.length;
+          pageCopied?.();
         }
         return;
       }

@@ -174,6 +174,23 @@ test("an entry that edits very many pages keeps the node alive while they are wr
   expect(Math.max(...changes)).toBeLessThanOrEqual(1024);
 });
 
+test("a mutation that copies very many pages keeps the node alive", () => {
+  let keepAlives = 0;
+  const machine = KeyValueMachine.create(shardRange(2), new ApplyBuffer(new MemoryEngine()), keys, {
+    keepAlive: () => void keepAlives++,
+  });
+  const place = { shard: shardId(2), keyspace: undefined };
+  for (let page = 0; page < 5000; page++)
+    machine.data.apply({ ...place, kind: "putPage", id: 2, page, value: utf8("a") });
+  const mutations = [{ ...place, kind: "copyPages", id: 3, fromShard: place.shard, fromId: 2 } as const];
+  const batch = new EntryEncoder(new EntryBuffers(1024));
+  batch.add({ kind: "effects", revision: 2, completion: undefined, mutations });
+  const reader = new EntryReader();
+  reader.open(batch.take(1, logIndex(0)));
+  machine.apply(reader, undefined);
+  expect(keepAlives).toBe(4);
+});
+
 test("shards do not see each other's keys", () => {
   const engine = new MemoryEngine();
   const { apply } = setUp(engine);

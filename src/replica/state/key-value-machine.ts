@@ -287,9 +287,13 @@ export class KeyValueMachine implements StateMachine {
     this.#options.effectsReader?.(mutations, this.data, revision, timeMs, isOwn);
     this.data.revision = revision;
     for (const mutation of mutations) {
-      this.data.apply(mutation);
-      if (++this.#applied % MUTATIONS_PER_KEEP_ALIVE === 0) this.#options.keepAlive?.();
+      this.data.apply(mutation, this.#countApplied);
+      this.#countApplied();
     }
     this.#options.waiters?.committed(mutations);
   }
+
+  readonly #countApplied = (): void => {
+    if (++this.#applied % MUTATIONS_PER_KEEP_ALIVE === 0) this.#options.keepAlive?.();
+  };
 }
