@@ -104,3 +104,11 @@ test("below feature level 6, cursors are those of the earlier versions, and they
     );
   }
 });
+
+test("the next key of a short cursor is never taken for the last key of a long one", () => {
+  const cursors = new ScanCursors(CURRENT, 0);
+  for (let i = 0; i < 2000; i++) {
+    const key = `k${i}`;
+    expect(shardsOf(cursors, cursors.cursorOf(stopAt(place(0, key))), key)).toEqual([0]);
+  }
+});

@@ -72,7 +72,7 @@ export class ScanCursors {
     const isShort = this.#features.isActive("shortCursors");
     const base = isShort ? shortCursorOfShard(BigInt(shard)) : BigInt(shard) << LONG_HASH_BITS;
     if (after === undefined) return base;
-    const cursor = base + shortened(xxh64(isShort ? next! : after), isShort);
+    const cursor = base + hashOf(isShort ? next! : after, isShort);
     // Replaces another key with the same hash, and makes this one the newest.
     this.#forget(cursor);
     this.#positions.set(cursor, { shard, after: new Uint8Array(after) });
@@ -110,7 +110,15 @@ export class ScanCursors {
 }
 
 export function isKeyOf({ hash, isShort }: HashedPosition, key: Uint8Array): boolean {
-  return shortened(xxh64(key), isShort) === hash;
+  return hashOf(key, isShort) === hash;
+}
+
+/**
+ * The layouts take different bits. Otherwise the key of a short cursor could match the long reading too, and
+ * the scan would continue after it.
+ */
+function hashOf(key: Uint8Array, isShort: boolean): bigint {
+  return shortened(isShort ? xxh64(key) >> (64n - SHORT_HASH_BITS) : xxh64(key), isShort);
 }
 
 function shortCursorOfShard(shard: bigint): bigint {
