@@ -16,11 +16,12 @@ const shardsOf = (cursors: ScanCursors, cursor: bigint, key: string) =>
 
 const place = (shard: number, key: string | undefined) => ({
   shard,
-  after: key === undefined ? undefined : utf8(key),
+  start: key === undefined ? undefined : utf8(key),
 });
 
 /** These tests do not tell the last key from the next. */
-const stopAt = (position: ScanPosition) => ({ ...position, next: position.after });
+const stopAt = ({ shard, start }: ScanPosition) =>
+  start === undefined ? { shard } : { shard, keys: [start, start] as const };
 
 test("a cursor gives its position, as often as it is asked", () => {
   const cursors = new ScanCursors(CURRENT, 4);
@@ -57,10 +58,10 @@ test("the cursor of a forgotten or unknown key gives its shard and hash", () => 
   expect(shardsOf(new ScanCursors(CURRENT, 2), c!, "c")).toContain(3);
 
   const small = new ScanCursors(CURRENT, 100, 10);
-  const first = small.cursorOf(stopAt({ shard: 0, after: new Uint8Array(6) }));
-  const second = small.cursorOf(stopAt({ shard: 1, after: new Uint8Array(6) }));
+  const first = small.cursorOf(stopAt({ shard: 0, start: new Uint8Array(6) }));
+  const second = small.cursorOf(stopAt({ shard: 1, start: new Uint8Array(6) }));
   expect(small.positionOf(first)).toHaveProperty("candidates");
-  expect(small.positionOf(second)).toEqual({ shard: 1, after: new Uint8Array(6) });
+  expect(small.positionOf(second)).toEqual({ shard: 1, start: new Uint8Array(6) });
 });
 
 test("a position that is stored again becomes the newest", () => {
@@ -76,7 +77,7 @@ test("a position that is stored again becomes the newest", () => {
 test("the key of a position is copied", () => {
   const cursors = new ScanCursors(CURRENT, 2);
   const key = utf8("abc");
-  const cursor = cursors.cursorOf(stopAt({ shard: 0, after: key }));
+  const cursor = cursors.cursorOf(stopAt({ shard: 0, start: key }));
   key.fill(0);
   expect(cursors.positionOf(cursor)).toEqual(place(0, "abc"));
 });

@@ -20,16 +20,18 @@
  * returned, and rarely the next one. That is why a short cursor names the next key.
  */
 import type { Features } from "../../../protocol/features.ts";
+import { keyAfter } from "../../../protocol/key-after.ts";
 import { xxh64 } from "../../lib/hash.ts";
 
-/** Where a scan continues: after a key of a shard, or at the shard's beginning. */
+/** Where a scan continues: at a key of a shard, or at the shard's beginning. */
 export interface ScanPosition {
   readonly shard: number;
-  readonly after: Uint8Array | undefined;
+  readonly start: Uint8Array | undefined;
 }
-/** Where a call has stopped. Within a shard, `next` is the key that follows `after`. */
-export interface ScanStop extends ScanPosition {
-  readonly next: Uint8Array | undefined;
+/** Where a call has stopped: between two keys of a shard, or at the shard's beginning. */
+export interface ScanStop {
+  readonly shard: number;
+  readonly keys?: readonly [last: Uint8Array, next: Uint8Array];
 }
 /** A position whose key is known by its hash only. */
 export interface HashedPosition {
@@ -55,7 +57,7 @@ export class ScanCursors {
   readonly #keysMax: number;
   readonly #bytesMax: number;
   /** The position of each cursor. A `Map` keeps the order of insertion, so the oldest comes first. */
-  readonly #positions = new Map<bigint, { readonly shard: number; readonly after: Uint8Array }>();
+  readonly #positions = new Map<bigint, { readonly shard: number; readonly start: Uint8Array }>();
   #bytes = 0;
 
   /**
@@ -68,15 +70,19 @@ export class ScanCursors {
   }
 
   /** The cursor of a position, whose key is copied. */
-  cursorOf({ shard, after, next }: ScanStop): bigint {
+  cursorOf({ shard, keys }: ScanStop): bigint {
     const isShort = this.#features.isActive("shortCursors");
     const base = isShort ? shortCursorOfShard(BigInt(shard)) : BigInt(shard) << LONG_HASH_BITS;
-    if (after === undefined) return base;
-    const cursor = base + hashOf(isShort ? next! : after, isShort);
+    if (keys === undefined) return base;
+    const [last, next] = keys;
+    const cursor = base + hashOf(isShort ? next : last, isShort);
+    // Another scan may get the same cursor later, with another neighbor of that key. So the position must
+    // depend only on the key that the cursor names.
+    const start = isShort ? new Uint8Array(next) : keyAfter(last)!;
     // Replaces another key with the same hash, and makes this one the newest.
     this.#forget(cursor);
-    this.#positions.set(cursor, { shard, after: new Uint8Array(after) });
-    this.#bytes += after.length;
+    this.#positions.set(cursor, { shard, start });
+    this.#bytes += start.length;
     for (const oldest of this.#positions.keys()) {
       if (this.#positions.size <= this.#keysMax && this.#bytes <= this.#bytesMax) break;
       this.#forget(oldest);
@@ -95,16 +101,16 @@ export class ScanCursors {
     const isFirst = cursor >> (SHARD_BITS + LONG_HASH_BITS) > 0n;
     const hashBits = isFirst ? FIRST_HASH_BITS : LONG_HASH_BITS;
     const shard = Number(cursor >> hashBits);
-    if (lowBits(cursor, hashBits) === 0n) return { shard, after: undefined };
+    if (lowBits(cursor, hashBits) === 0n) return { shard, start: undefined };
     const long = hashedPosition(shard, cursor, false);
     if (cursor >> (SHARD_BITS + SHORT_HASH_BITS) > 0n) return { candidates: [long] };
     const shortShard = shard + Number((lowBits(cursor, LONG_HASH_BITS) >> SHORT_HASH_BITS) << LOW_SHARD_BITS);
-    if (lowBits(cursor, SHORT_HASH_BITS) === 0n) return { shard: shortShard, after: undefined };
+    if (lowBits(cursor, SHORT_HASH_BITS) === 0n) return { shard: shortShard, start: undefined };
     return { candidates: [long, hashedPosition(shortShard, cursor, true)] };
   }
 
   #forget(cursor: bigint): void {
-    this.#bytes -= this.#positions.get(cursor)?.after.length ?? 0;
+    this.#bytes -= this.#positions.get(cursor)?.start.length ?? 0;
     this.#positions.delete(cursor);
   }
 }

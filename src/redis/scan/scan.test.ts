@@ -101,6 +101,24 @@ test("a scan that alternates between nodes and deletes what it gets returns no k
   expect([seen.length, new Set(seen).size]).toEqual([300, 300]);
 });
 
+test("a scan ends although a node remembers its cursor from a scan of fewer keys", async () => {
+  const servers = await startNodes(2, "forward");
+  const clients = await Promise.all(servers.map(({ port }) => RawClient.connect(port)));
+  const { handler } = servers[0]!;
+  const scan = async (nodeOf: (steps: number) => number): Promise<number> => {
+    let [cursor, steps, keys] = ["0", 0, 0];
+    do {
+      const [next, found] = await step(clients[nodeOf(steps++)]!, cursor);
+      [cursor, keys] = [next, keys + found.length];
+    } while (cursor !== "0" && steps < 50);
+    return keys;
+  };
+  await handler.putAll(11, (i) => [i < 10 ? `{t}job:${100 + i}` : "{t}meta", EMPTY]);
+  expect(await scan(() => 0)).toBe(11);
+  await handler.putAll(20, (i) => [`{t}job:${110 + i}`, EMPTY]);
+  expect(await scan((steps) => (steps + 1) % 2)).toBe(31);
+});
+
 test("a scan on one node without deletions returns each key once", async () => {
   const servers = await startNodes(1, "forward");
   const client = await RawClient.connect(servers[0]!.port);

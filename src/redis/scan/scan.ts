@@ -127,30 +127,30 @@ export function* scanFrom(
   /** `undefined`: the shard has no further key. */
   let start: Uint8Array | undefined = range.start;
   if ("candidates" in position) ({ shard, start } = yield* findPosition(position, scope.shards(), range));
-  else if (position.after !== undefined) {
+  else if (position.start !== undefined) {
     // A shard that was begun is finished, even if its leader has changed.
     const shards = scope.shards();
     shard = shards.find((id) => id === position.shard) ?? shards[0];
-    start = keyAfter(position.after);
+    start = position.start;
   } else {
     if (position.shard === 0 && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit)))
       return undefined;
     shard = listed.find((id) => id >= position.shard);
   }
   let left = limit;
-  let after: Uint8Array | undefined;
+  let last: Uint8Array | undefined;
   const count = (entry: KeyValue): "stop" | undefined => {
     if (left === 0) return "stop";
-    if (--left === 0) after = new Uint8Array(entry.key);
+    if (--left === 0) last = new Uint8Array(entry.key);
     return void visit(entry);
   };
   for (let scanned = 0; shard !== undefined && left > 0 && scanned < SCANNED_SHARDS_MAX; scanned++) {
     const next = start && (yield* scanRange({ start, end: range.end, shard, limit: left + 1 }, count));
-    if (next !== undefined) return { shard, after, next };
+    if (next !== undefined) return { shard, keys: [last!, next] };
     shard = listed.find((id) => id > shard!);
     start = range.start;
   }
-  return shard === undefined ? undefined : { shard, after: undefined, next: undefined };
+  return shard === undefined ? undefined : { shard };
 }
 
 /**
