@@ -42,7 +42,7 @@ export interface Counted {
    */
   readonly expiring: number;
   readonly bytes: number;
-  /** For a request with `placeSeed`, unless `keys` is 0. */
+  /** For a request with `placeSeed`, unless there are too few keys for the samples. */
   readonly place?: KeyPlace | undefined;
 }
 

@@ -17,6 +17,10 @@ export class KeyLottery {
   readonly random: Random;
   /** The weight of all offers, which is a rough estimate of the bytes or keys in the ranges. */
   total = 0;
+  /**
+   * The number of entries that one sample of a memtable stands for. About as many keys may have been missed.
+   */
+  resolution = 0;
   /** The index of the range that wins so far; -1 before the first offer with a weight. */
   winningRange = -1;
   #winner: (() => Uint8Array | undefined) | undefined;

@@ -223,9 +223,10 @@ export class Levels {
     }
     const keys =
       bytes <= COUNTED_BYTES_MAX
-        ? Math.max(0, this.#estimateOf(table, gte, lt).keys)
+        ? this.#estimateOf(table, gte, lt).keys
         : ((meta.entries - meta.overwritten - meta.tombstones) * bytes) / meta.bytes;
-    lottery.offer(range, keys, () => reader.placeAmongKeys(gte, lt, random) ?? meta.smallestKey);
+    // Both estimates can be negative in a table of mostly tombstones.
+    lottery.offer(range, Math.max(0, keys), () => reader.placeAmongKeys(gte, lt, random) ?? meta.smallestKey);
   }
 
   /**

@@ -91,6 +91,36 @@ test("every key of a small database in a table can be chosen", async () => {
   expect(new Set(await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]))).size).toBe(20);
 }, 120_000);
 
+test("a small database beside a busy one does not prefer its older keys", async () => {
+  using client = await start(1, "0");
+  await client.call("SET", "old", "v");
+  await compact();
+  await client.pipeline([...Array.from({ length: 9 }, (_, i) => ["SET", `new${i}`, "v"]), ["SELECT", "1"]]);
+  await load(client, "busy:", 30_000);
+  await client.call("SELECT", "0");
+  const replies = await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]));
+  expect(replies.filter((reply) => reply.endsWith("old")).length).toBeLessThan(DRAWS / 2);
+}, 120_000);
+
+test("a table of overwritten tombstones does not count as fewer than no keys", async () => {
+  using client = await start(2, "1");
+  const keys = Array.from({ length: 5000 }, (_, i) => `k${i}`);
+  const engines = nodes.map(({ node }) => node.components!.engine);
+  using snapshots = new DisposableStack();
+  for (const _ of [1, 2]) {
+    await load(client, "k", keys.length);
+    await client.call("DEL", ...keys);
+    // The snapshots keep every version in the next table.
+    for (const engine of engines) snapshots.use(engine.snapshot());
+  }
+  await client.call("SET", "live", "v");
+  await Promise.all(engines.map((engine) => engine.flush()));
+  for (const { port } of nodes) {
+    using each = await RespClient.connect(port);
+    expect(await each.pipeline([["SELECT", "1"], ["RANDOMKEY"]])).toEqual(["+OK", "$4\r\nlive"]);
+  }
+}, 120_000);
+
 test("a script finds a key in several groups", async () => {
   using client = await start(1, "0", { shards: 4, groups: 4 });
   await load(client, "a:", 20_000);

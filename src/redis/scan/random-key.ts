@@ -20,7 +20,7 @@ export function* randomKey(scope: Scope): Generator<Scan | Count, WriteReply, ne
   const { random, features } = scope.node;
   const ranges = features.isActive("randomPlaces") ? scope.countedRanges?.() : undefined;
   const place = ranges === undefined ? scope.randomPlace?.(random) : yield* randomPlace(ranges, random);
-  // The samples of a leader may miss all keys of a small database.
+  // A leader chooses no place if the database is too small for its samples.
   const key =
     (place && (yield* moveFrom(place, random))) ?? (yield* chooseInFirstShard(scope.shards(), random));
   return (reply) => (key === undefined ? reply.nullBulk() : reply.bulk(key));
@@ -59,8 +59,8 @@ function* randomPlace(
         consistency: "linearizable",
       };
       total += keys;
-      if (place !== undefined && random.float() * total < keys)
-        chosen = { shard: place.shard, start: new Uint8Array(place.start) };
+      if (random.float() * total < keys)
+        chosen = place && { shard: place.shard, start: new Uint8Array(place.start) };
       shard = next;
     }
   }

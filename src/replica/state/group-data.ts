@@ -349,7 +349,8 @@ export class GroupData {
     random: Random,
   ): Pick<Counted, "keys" | "place"> {
     const lottery = this.keyLottery(shards, keyspace, "keys", random);
-    const shard = shards[lottery.winningRange];
+    // With fewer keys, the choice would favor those in tables over the new ones that the samples have missed.
+    const shard = lottery.total < lottery.resolution ? undefined : shards[lottery.winningRange];
     const start = lottery.draw()?.subarray(prefixBytesOf(keyspace)) ?? new Uint8Array(0);
     return { keys: Math.ceil(lottery.total), place: shard === undefined ? undefined : { shard, start } };
   }

@@ -306,6 +306,7 @@ export class Memtable {
   offerKeys(lottery: KeyLottery): void {
     const { measure, random } = lottery;
     const samples = Math.min(this.#count, OFFERED_SAMPLES_MAX);
+    lottery.resolution = Math.max(lottery.resolution, this.#count / OFFERED_SAMPLES_MAX);
     const entry = new Entry();
     for (let i = 0; i < samples; i++) {
       this.#data.read(entry, (1 + random.below(this.#count)) * NODE_INTS);
