@@ -52,6 +52,25 @@ const watching = (count: number, keyOf: (i: number) => string): Commands => [
   ...multi(keyPerShard(GROUPS).map((key) => ["INCR", key])),
 ];
 
+// This test must come first. The others leave overwritten values, which an idle node flushes at some later
+// time, and the first flush allocates a second memtable.
+test("the memory of large requests is released", async () => {
+  const keys = range(16, (i) => `large:${i}`);
+  for (const key of keys) await cpuMsOf([["SETRANGE", key, String(MIB / 2), "7"]]);
+  // The requests only read, because memtables and the cache of the log rightly keep what is written.
+  const series = async (length: number): Promise<number> => {
+    for (let i = 0; i < length; i++) {
+      await cpuMsOf([["EVAL", "for _, key in ipairs(KEYS) do redis.call('get', key) end", "16", ...keys]]);
+      await cpuMsOf(multi(keys.map((key) => ["GET", key])));
+      await cpuMsOf([["MGET", ...range(2000, (j) => `missing:${i}:${j}`.padEnd(1000))]]);
+    }
+    return await reachableBytes();
+  };
+  const beforeBytes = await series(2);
+  // The series fetches about 200 MiB.
+  expect((await series(12)) - beforeBytes).toBeLessThan(32 * MIB);
+});
+
 describe.each([...Map.groupBy(MANY_KEYS_SAMPLES, ({ type }) => type)])("keys of type %s", (type, samples) => {
   const keys = range(type === "string" ? KEYS.strings : KEYS.collections, (i) => `${type}:${i}`);
   const create = (names: readonly string[]): Commands => names.flatMap((key) => createKey(type, key, "7"));
@@ -86,23 +105,6 @@ test.each<[string, number, (count: number) => Commands]>([
   ["repeated WATCH of one key before EXEC", 40_000, (count) => watching(count, () => "a0")],
   ["repeated WATCH of different keys before EXEC", 10_000, (count) => watching(count, (i) => `a${i}`)],
 ])("%s", (_name, size, commandsOf) => expectLinear(size, (count) => cpuMsOf(commandsOf(count))));
-
-test("the memory of large requests is released", async () => {
-  const keys = range(16, (i) => `large:${i}`);
-  for (const key of keys) await cpuMsOf([["SETRANGE", key, String(MIB / 2), "7"]]);
-  // The requests only read, because memtables and the cache of the log rightly keep what is written.
-  const series = async (length: number): Promise<number> => {
-    for (let i = 0; i < length; i++) {
-      await cpuMsOf([["EVAL", "for _, key in ipairs(KEYS) do redis.call('get', key) end", "16", ...keys]]);
-      await cpuMsOf(multi(keys.map((key) => ["GET", key])));
-      await cpuMsOf([["MGET", ...range(2000, (j) => `missing:${i}:${j}`.padEnd(1000))]]);
-    }
-    return await reachableBytes();
-  };
-  const beforeBytes = await series(2);
-  // The series fetches about 200 MiB.
-  expect((await series(12)) - beforeBytes).toBeLessThan(32 * MIB);
-});
 
 /** `measure` returns the CPU time for a size. */
 async function expectLinear(size: number, measure: (size: number) => Promise<number>): Promise<void> {
