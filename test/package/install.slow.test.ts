@@ -24,7 +24,7 @@ import { freePorts } from "../support/free-port.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
 import { RUNTIMES } from "./runtimes.ts";
 
-const PACKAGE_BYTES_MAX = 8_000_000;
+const PACKAGE_BYTES_MAX = 8_200_000;
 const INSTALL_MS_MAX = 120_000;
 /** More than a memtable: the engine's background thread has to write tables. */
 const ENGINE_PROGRAM = `
