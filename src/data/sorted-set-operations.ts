@@ -16,6 +16,8 @@ import type { Work } from "./work-meter.ts";
 
 /** A merge sorts each compact set in memory. */
 const COPIED_BYTES_MAX = 32 * 1024 * 1024;
+/** The work of one score of a repeated key, in the bytes that `Work.charge` counts. */
+const REPEAT_BYTES = 64;
 
 export interface Operand {
   /** `undefined`: the key does not exist. The members of a set have the score 1. */
@@ -43,7 +45,8 @@ interface HashedItem {
 }
 
 interface MergeInput {
-  readonly index: number;
+  /** The operands that name this key. */
+  readonly indexes: readonly number[];
   readonly items: Iterator<HashedItem, void>;
   item: HashedItem;
 }
@@ -111,27 +114,36 @@ function* merge(
   work: Work,
   fold: (total: number | undefined, index: number, score: number) => number,
 ): Generator<ScoredMember | undefined, void> {
-  const copiedBytes = operands.reduce(
-    (sum, { members }) => sum + (isCompactSet(members) ? members.collection.bytes : 0),
-    0,
-  );
+  // A repeated key is one input, because each input holds a copy of its current member.
+  const occurrences = Map.groupBy(operands.keys(), (index) => operands[index]!.members);
+  let copiedBytes = 0;
+  for (const members of occurrences.keys())
+    if (isCompactSet(members)) copiedBytes += members.collection.bytes;
   if (copiedBytes > COPIED_BYTES_MAX)
     throw new DataError(
       "TOO_LARGE",
       `the small sets of one command may have at most ${COPIED_BYTES_MAX} bytes together`,
     );
-  const inputs = new Heap<MergeInput>((a, b) => compareBytes(a.item.key, b.item.key) || a.index - b.index);
-  for (const [index, operand] of operands.entries()) {
-    const items = hashedItems(operand);
+  const inputs = new Heap<MergeInput>(
+    (a, b) => compareBytes(a.item.key, b.item.key) || a.indexes[0]! - b.indexes[0]!,
+  );
+  for (const indexes of occurrences.values()) {
+    const items = hashedItems(operands[indexes[0]!]!);
     const item = items.next().value;
-    if (item) inputs.add({ index, items, item });
+    if (item) inputs.add({ indexes, items, item });
     work.hold(item?.key.length ?? 0);
     yield;
   }
-  let total: number | undefined;
+  /** The indexes of the operands that have the current member, and its scores by index. */
+  const found: number[] = [];
+  const scores = new Float64Array(operands.length);
   for (let input = inputs.top; input !== undefined; input = inputs.top) {
     const { key, score } = input.item;
-    total = fold(total, input.index, score);
+    for (const index of input.indexes) {
+      found.push(index);
+      scores[index] = score;
+    }
+    if (input.indexes.length > 1) work.charge(input.indexes.length * REPEAT_BYTES);
     const next = input.items.next().value;
     work.hold((next?.key.length ?? 0) - key.length);
     if (next) {
@@ -140,8 +152,11 @@ function* merge(
     } else inputs.takeTop();
     if (inputs.top !== undefined && equalBytes(inputs.top.item.key, key)) yield;
     else {
-      yield { member: key.slice(HASH_BYTES), score: total };
-      total = undefined;
+      if (occurrences.size < operands.length) found.sort((a, b) => a - b);
+      let total: number | undefined;
+      for (const index of found) total = fold(total, index, scores[index]!);
+      found.length = 0;
+      yield { member: key.slice(HASH_BYTES), score: total! };
     }
   }
 }
