@@ -58,7 +58,7 @@ export interface ConnectionProtocol {
   handleNext(): boolean;
   /** Dispatches the requests that `handleNext` has queued. Called when no further request can be handled. */
   sendQueued?(): void;
-  /** Retries the reads that were put off because the output was full, as far as there is room now. */
+  /** Starts the reads that were put off, for example because the output was full, as far as there is room. */
   retryReads(): void;
   /**
    * Answers invalid input with an error. Then closes the connection, because it is unknown where the next

@@ -21,7 +21,7 @@ export class FlushQueue {
   readonly largeInputs: LargeInputs;
   readonly readAhead = new ReadAhead();
   readonly writes: WriteGate;
-  /** The number of keys that the reads in flight of all Redis connections name. */
+  /** The number of keys that the reads in flight of all clients name (`ReadWindow`). */
   readonly reads = { keys: 0 };
   readonly #clock: Clock;
   #queued: Flushable[] = [];

@@ -167,6 +167,51 @@ test("at the limit of requests in flight, the node stops reading until one is an
   expect((await witness.next()).id).toBe(99);
 });
 
+/** A server that holds all requests, and has 1,024 reads in flight from another connection than `client`. */
+async function startCrowded() {
+  const { port, handler } = await start();
+  const [crowd, client] = [await BinaryClient.connect(port), await BinaryClient.connect(port)];
+  const ofCrowd: HeldRequest[] = [];
+  handler.held = ofCrowd;
+  for (let id = 0; id < 1024; id++) crowd.send(get("crowd"), id);
+  await waitFor(() => ofCrowd.length === 1024);
+  const held: HeldRequest[] = [];
+  handler.held = held;
+  /** Answers the held requests, and returns the kinds of the next `count` responses. */
+  const finish = async (count: number): Promise<string[]> => {
+    handler.held = undefined;
+    for (const request of held) handler.release(request);
+    const kinds: string[] = [];
+    while (kinds.length < count) kinds.push((await client.next()).response.kind);
+    for (const request of ofCrowd) handler.release(request);
+    return kinds;
+  };
+  return { client, held, finish };
+}
+
+test("on a crowded node, reads wait in their connection, and other requests pass them", async () => {
+  const { client, held, finish } = await startCrowded();
+  for (let id = 0; id < 100; id++) client.send(get("k"), id);
+  client.send(put("k", utf8("v")), 100);
+  client.send({ kind: "ping" }, 101);
+  await waitFor(() => held.at(-1)?.request.kind === "ping");
+  expect(held.map(({ request }) => request.kind)).toEqual(["get", "get", "get", "get", "put", "ping"]);
+  expect((await finish(102)).filter((kind) => kind === "value")).toHaveLength(100);
+});
+
+test("on a crowded node, a read-only transaction counts with all its keys", async () => {
+  const { client, held, finish } = await startCrowded();
+  const success = ["a", "b", "c", "d"].map((key) => ({ kind: "get", key: utf8(`{k}${key}`) }) as const);
+  const lists = { compare: [], success, failure: [] };
+  const writer = new ByteWriter();
+  for (let id = 0; id < 10; id++)
+    encodeRequest(writer, { kind: "transaction", stamp: NO_SESSION, key: success[0]!.key, ...lists }, id);
+  client.raw.write(writer.view());
+  await waitFor(() => held.length > 0);
+  expect(held).toHaveLength(1);
+  expect(await finish(10)).toEqual(Array(10).fill("value"));
+});
+
 test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {
   const clock = pushableClock();
   const { port, server, handler, log } = await start(

@@ -9,9 +9,10 @@
 import { setCaller } from "../../../protocol/client/caller.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
-import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { isRead, isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
+import { itemsOf, writesOf } from "../../../protocol/client/transaction-messages.ts";
 import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -26,6 +27,7 @@ import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
 import { BufferedConnection, type ConnectionProtocol } from "../../net/buffered-connection.ts";
 import type { FlushQueue } from "../../net/flush-queue.ts";
 import type { ServerLimits } from "../../net/limits.ts";
+import { ReadWindow } from "../../net/read-window.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
 import { REQUEST_RULES } from "../../security/request-rules.ts";
@@ -106,12 +108,23 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   readonly #writeBytes: number[] = [];
   readonly #admittedMs: (number | undefined)[] = [];
+  /** By request slot: the number of keys with which the request counts in `#window`. */
+  readonly #windowKeys: number[] = [];
   readonly #freeSlots: number[] = [];
   readonly #deferred = new DeferredReads<DeferrableRequest>();
+  readonly #window: ReadWindow;
+  /**
+   * The reads that wait for room in `#window`, oldest first. They count as in flight. The connection keeps
+   * reading meanwhile, because a client whose pings get no response considers the node to be down.
+   */
+  #queuedReads: { readonly request: ClientRequest; readonly slot: number }[] = [];
   /** The client's id of the request that subscribed to the topology; -1 without a subscription. */
   #subscription = -1;
   #knownView: number | undefined;
-  /** A write that waits because the node has too many bytes of writes in flight (`WriteGate`). */
+  /**
+   * A write that waits because the node has too many bytes of writes in flight (`WriteGate`), or a read-only
+   * transaction that waits for room in `#window`.
+   */
   #blocked: Frame | undefined;
 
   constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
@@ -119,6 +132,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.connection = new BufferedConnection(connection, this, parts.env, parts.limits, flushQueue);
     const { access, env, limits } = parts;
     this.#identity = new ClientIdentity(access, connection, env.clock, limits, false);
+    this.#window = new ReadWindow(flushQueue.reads, env.clock);
   }
 
   get isBlocked(): boolean {
@@ -190,6 +204,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#inFlight--;
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
     this.#reads[slot] = undefined;
+    this.#window.remove(this.#windowKeys[slot]!, response.kind !== "error");
     const admittedMs = this.#admittedMs[slot];
     if (admittedMs !== undefined)
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
@@ -221,6 +236,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       const slot = this.#deferred.first(0, SLOT_MASK);
       this.#dispatch(this.#deferred.take(slot), slot);
     }
+    while (this.#queuedReads.length > 0 && this.#deferred.isEmpty && !this.#window.isFull) {
+      const { request, slot } = this.#queuedReads.shift()!;
+      this.#start(request, slot);
+    }
   }
 
   refuse({ error, message }: ProtocolError): void {
@@ -236,6 +255,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   closed(): void {
     this.#parts.feed.remove(this);
     this.#deferred.clear();
+    this.#queuedReads = [];
+    this.#window.close();
   }
 
   get knownView(): number | undefined {
@@ -277,7 +298,14 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
         });
       return;
     }
+    const keys = keysToRead(request);
+    const mustWait = keys > 0 && (this.#queuedReads.length > 0 || this.#window.isFull);
     const writeBytes = isWrite(request) ? bytesOfRequest(request) : undefined;
+    // Every transaction passes the `WriteGate`. In `#queuedReads`, it would take room from other writes.
+    if (mustWait && writeBytes !== undefined) {
+      this.#blocked = frame;
+      return;
+    }
     const admittedMs = writeBytes === undefined ? undefined : this.connection.admitWrite(writeBytes);
     if (writeBytes !== undefined && admittedMs === undefined) {
       this.#blocked = frame;
@@ -298,10 +326,17 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#ids[slot] = frame.requestId;
     this.#writeBytes[slot] = writeBytes ?? 0;
     this.#admittedMs[slot] = admittedMs;
+    this.#windowKeys[slot] = keys;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);
     this.#samples[slot] = isSampled ? recordRequest(sampler, "binary", request) : undefined;
+    if (mustWait) this.#queuedReads.push({ request, slot });
+    else this.#start(request, slot);
+  }
+
+  #start(request: ClientRequest, slot: number): void {
+    this.#window.add(this.#windowKeys[slot]!);
     this.#dispatch(request, slot);
   }
 
@@ -364,6 +399,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const ahead = this.connection.unreadBytes + this.#deferred.expectedBytes;
     return ahead <= this.#parts.limits.replyBytesPause;
   }
+}
+
+/** The number of keys with which a request counts in a `ReadWindow`. Writes and waits for changes have 0. */
+function keysToRead(request: ClientRequest): number {
+  if (request.kind === "transaction") return writesOf(request).length === 0 ? itemsOf(request).length : 0;
+  return request.kind !== "changes" && isRead(request) ? 1 : 0;
 }
 
 /** Roughly how many bytes a response takes. */
