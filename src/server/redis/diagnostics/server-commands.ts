@@ -112,14 +112,20 @@ export function currentInfo(
   return infoText(status, { server }, server.keyCounts.cached, sections.map(sectionName), limit);
 }
 
-/** A node reports its own status synchronously. `undefined`: it is loading or stopping. */
+/** `undefined`: the node is loading or stopping. */
 export function ownStatus(server: ServerContext): NodeStatus | undefined {
-  let status: NodeStatus | undefined;
+  const response = requestOwnStatus(server);
+  return response?.kind === "nodeStatus" ? response.status : undefined;
+}
+
+/** A node reports its own status synchronously. */
+function requestOwnStatus(server: ServerContext): ClientResponse | undefined {
+  let result: ClientResponse | undefined;
   const reply = (_requestId: number, response: ClientResponse): void => {
-    if (response.kind === "nodeStatus") status = response.status;
+    result = response;
   };
   server.handler.execute({ kind: "status", scope: "node" }, { reply }, 0, "forward");
-  return status;
+  return result;
 }
 
 async function info(context: CommandContext, args: Arguments, position: number): Promise<void> {
@@ -133,42 +139,30 @@ async function info(context: CommandContext, args: Arguments, position: number):
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const { database } = context;
   const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
+  const response = requestOwnStatus(server);
+  if (response?.kind === "error") {
+    context.error(position, errorText(response));
+    return;
+  }
+  const status = response?.kind === "nodeStatus" ? response.status : undefined;
   let limit = isWanted("Memory", sections)
-    ? limitOfDatabase(ownStatus(server), server.shards, database?.name)
+    ? limitOfDatabase(status, server.shards, database?.name)
     : undefined;
   if (limit !== undefined)
     limit = { ...limit, usedBytes: (await server.keyCounts.bytesOf(database)) ?? limit.usedBytes };
-  replyWithStatus(context, position, "node", (response) => {
-    if (response.kind !== "nodeStatus") return undefined;
-    const text = infoText(response.status, context, databases, sections, limit);
-    return hidesRole ? text.replace("role:master\r\n", "") : text;
-  });
+  const text = infoText(status, context, databases, sections, limit);
+  context.begin(position).verbatim(hidesRole ? text.replace("role:master\r\n", "") : text);
+  context.end(position);
 }
 
 function status(context: CommandContext, _args: Arguments, position: number): void {
-  replyWithStatus(context, position, "cluster", (response) =>
-    response.kind === "clusterStatus" ? statusText(response.status) : undefined,
-  );
-}
-
-/**
- * Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a
- * status.
- */
-function replyWithStatus(
-  context: CommandContext,
-  position: number,
-  scope: "node" | "cluster",
-  render: (response: ClientResponse) => string | undefined,
-): void {
   const sink: ReplySink = {
     reply: (_requestId, response) => {
-      const text = render(response);
       const writer = context.begin(position);
-      if (text === undefined) writer.error(errorText(response));
-      else writer.verbatim(text);
+      if (response.kind === "clusterStatus") writer.verbatim(statusText(response.status));
+      else writer.error(errorText(response));
       context.end(position);
     },
   };
-  context.server.handler.execute({ kind: "status", scope }, sink, 0, "forward");
+  context.server.handler.execute({ kind: "status", scope: "cluster" }, sink, 0, "forward");
 }
