@@ -61,9 +61,9 @@ export const ERRORS = {
   /** The changes after a position are no longer kept, or the position belongs to another history. */
   COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
   /**
-   * A transaction across groups cannot proceed, and the request waits for it. Unlike with UNAVAILABLE, the
-   * node that has forwarded the request neither retries it nor doubts the leader. Clients get UNAVAILABLE
-   * instead: see `errorForClients`.
+   * The request waits for a transaction across groups that cannot proceed, or for an eviction. Unlike with
+   * UNAVAILABLE, the node that has forwarded the request neither doubts the leader nor retries the request,
+   * except after `STILL_EVICTING`. Clients get UNAVAILABLE instead: see `errorForClients`.
    */
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   /** The write could add data to a keyspace that is at its size limit. */
@@ -88,6 +88,17 @@ export function errorName(code: number): ErrorName {
 export function errorResponse(error: ErrorName, message: string, leader?: LeaderHint): ErrorResponse {
   return { kind: "error", error, message, leader };
 }
+
+/**
+ * The response to a write that has waited for room for half of its timeout, while eviction made progress. The
+ * client's node recognizes the message, and sends the write again.
+ */
+export const STILL_EVICTING: ErrorResponse = {
+  kind: "error",
+  error: "BLOCKED",
+  message: "eviction is still making room in the keyspace; nothing was done, try again",
+  leader: undefined,
+};
 
 const BLOCKED_PREFIX = "blocked: ";
 

@@ -133,7 +133,7 @@ export class Coordinator {
     };
     if (host.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
       this.#unlockedReads(replica).add(request, sink, requestId);
-    else this.#start(replica).add(request, { reply }, requestId);
+    else this.#start(replica).add(request, { reply, ordersWrites: sink.ordersWrites === true }, requestId);
   }
 
   /**

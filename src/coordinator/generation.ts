@@ -167,6 +167,7 @@ export class Generation {
     this.#queue.putBack(batch.postponed);
     if (this.#isOver) this.#queue.failAll(notLeader());
     const { runs, fetcher } = batch;
+    for (const { pending } of runs.list) this.#queue.executed(pending);
     const shards = [...fetcher.shards];
     if (runs.list.length === 0) {
       stats.aborts++;

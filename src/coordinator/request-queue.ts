@@ -9,8 +9,8 @@ import type { KeyNeed, Need } from "../../protocol/client/participant-requests.t
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { itemsOf } from "../../protocol/client/transaction-messages.ts";
-import { errorResponse } from "../../protocol/errors.ts";
-import type { ShardId } from "../../protocol/ids.ts";
+import { errorResponse, STILL_EVICTING } from "../../protocol/errors.ts";
+import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
@@ -34,7 +34,8 @@ export interface PendingRequest {
   readonly stamp: SessionStamp;
   readonly sink: ReplySink;
   readonly requestId: number;
-  readonly startedMs: number;
+  /** When its timeout began. */
+  startedMs: number;
   readonly bytes: number;
   /** For the random numbers of its commands. */
   readonly seed: number;
@@ -102,6 +103,8 @@ export class RequestQueue {
   #bytes = 0;
   /** Whether a slow step has had the last batch. */
   #prefersShared = false;
+  /** By keyspace: when a request that had waited for room was last executed. */
+  readonly #roomFoundMs = new Map<KeyspaceId | undefined, number>();
 
   constructor(
     deps: CoordinatorDependencies,
@@ -159,6 +162,11 @@ export class RequestQueue {
     if (requests.length === 0) return;
     for (const pending of requests) this.#readmit(pending);
     this.#requests = [...requests, ...this.#requests].sort((a, b) => a.startedMs - b.startedMs);
+  }
+
+  /** Notes that a batch has executed the request. */
+  executed({ request, notBeforeMs }: PendingRequest): void {
+    if (notBeforeMs > 0) this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
   }
 
   /** Returns a request that was not executed, and lets the others go first. */
@@ -234,11 +242,20 @@ export class RequestQueue {
     const failed: (readonly [PendingRequest, ErrorResponse])[] = [];
     this.#remove((pending) => {
       const behind = this.#behindOf(pending);
-      const waitMs = behind === undefined ? PATIENCE * timings.waitMs : timings.waitMs;
+      // While the requests that wait for room take their turns, they get a new timeout, here or from their
+      // sender (see `WriteQueue`).
+      const roomFoundMs =
+        pending.notBeforeMs > 0 ? this.#roomFoundMs.get(pending.request.keyspace) : undefined;
+      const isEvicting = roomFoundMs !== undefined && roomFoundMs > pending.startedMs;
+      const waitMs = behind === undefined && !isEvicting ? PATIENCE * timings.waitMs : timings.waitMs;
       if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= nowMs - waitMs) return false;
+      if (isEvicting && behind === undefined && pending.sink.ordersWrites === true) {
+        pending.startedMs = nowMs;
+        return false;
+      }
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
-      const late = pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;
+      const late = isEvicting ? STILL_EVICTING : pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;
       failed.push([pending, group === undefined ? late : errorResponse("BLOCKED", message)]);
       return true;
     });

@@ -42,6 +42,8 @@ export interface RequestSeries {
   readonly reply: ListItems | WriteReply;
   /** A key of another type is no error: `collect` is not called for it. */
   readonly skipsCollections?: true;
+  /** For a series of writes: whether no key occurs twice, so that the writes may be applied in any order. */
+  readonly hasDistinctKeys?: () => boolean;
   /** Ends the error message for a reply that is too large. */
   readonly advice?: string;
 }

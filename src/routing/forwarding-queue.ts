@@ -3,7 +3,7 @@ import { isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
-import type { ErrorName } from "../../protocol/errors.ts";
+import { type ErrorName, STILL_EVICTING } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
@@ -317,7 +317,10 @@ export class ForwardingQueue {
     if (this.#waiting.length > 0 && this.#waiting[0]!.order < pending.order && !isRejection(response)) {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
-    this.#finish(pending, response);
+    // If the sender does not order its writes, a later write of the same key could overtake the next attempt.
+    const waitsForRoom = response.kind === "error" && response.message === STILL_EVICTING.message;
+    if (waitsForRoom && pending.sink.ordersWrites === true) this.#restart(pending);
+    else this.#finish(pending, response);
     // A session limits its unanswered writes, so this response may allow a waiting write to be sent.
     if (this.#waiting.length > 0) this.#scheduleSend();
   }
@@ -389,6 +392,18 @@ export class ForwardingQueue {
     // A failed `openSession` is dropped. The next write that needs the session sends a new `openSession`.
     if (pending === this.#opening.get(pending.shard)) this.#opening.delete(pending.shard);
     else this.#wait(pending);
+  }
+
+  /** Queues a write again with a new timeout. Unlike `#requeue`, this does not delay the other requests. */
+  #restart(pending: PendingRequest): void {
+    // A sequence number that stays unanswered for long would use up the window of the session.
+    if (pending.session !== 0 && !pending.mayHaveHappened) {
+      this.#deps.sessionOf(pending.shard).finished(pending.session, pending.sequence);
+      [pending.session, pending.sequence] = [0, 0];
+    }
+    pending.startedMs = this.#deps.clock.nowMs();
+    pending.isDelayed = true;
+    this.#wait(pending);
   }
 
   #wait(pending: PendingRequest): void {

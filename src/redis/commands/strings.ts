@@ -4,6 +4,7 @@ import { slotOf } from "../../../protocol/slots.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { put as executePut } from "../../data/string.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import type { KeyUse } from "../../security/permissions.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { CommandRow, Variant } from "../command.ts";
@@ -317,11 +318,14 @@ function setMany(args: Arguments, scope: Scope): Translation {
   if (args.length % 2 === 0) throw new CommandError(wrongArity("mset"));
   const entries: KeyValue[] = [];
   for (let i = 1; i < args.length; i += 2) entries.push({ key: args[i]!, value: args[i + 1]! });
-  return fanOut(
+  const { next, collect, reply } = fanOut(
     batchesOf(entries, scope),
     (batch) => ({ kind: "batch", stamp: NO_SESSION, entries: batch }),
     writeOk,
   );
+  const hasDistinctKeys = (): boolean =>
+    new Set(entries.map(({ key }) => nameOfBytes(key))).size === entries.length;
+  return { next, collect, reply, hasDistinctKeys };
 }
 
 function setManyAndExpire(transaction: Transaction, args: Arguments, reply: Reply, { node }: Scope): void {

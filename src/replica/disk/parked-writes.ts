@@ -69,8 +69,8 @@ export class ParkedWrites<Queued extends Write> {
     return this.#forget(this.#parked.takeReady());
   }
 
-  takeOlder(startedBeforeMs: number): readonly Queued[] {
-    return this.#forget(this.#parked.takeOlder(startedBeforeMs));
+  takeOlder(startedBeforeMs: number, matches?: (write: Queued) => boolean): readonly Queued[] {
+    return this.#forget(this.#parked.takeOlder(startedBeforeMs, matches));
   }
 
   #forget(writes: readonly Queued[]): readonly Queued[] {

@@ -104,13 +104,13 @@ export class Parked<Request extends ParkedRequest> {
 
   /**
    * Removes and returns the requests that arrived before `startedBeforeMs`, along with the requests that are
-   * parked behind them. Cancels their waits.
+   * parked behind them. Cancels their waits. With `matches`, it takes only the old requests that match.
    */
-  takeOlder(startedBeforeMs: number): readonly Request[] {
+  takeOlder(startedBeforeMs: number, matches?: (request: Request) => boolean): readonly Request[] {
     if (this.count === 0) return NONE;
     const taken: Request[][] = [];
     for (const [wait, requests] of this.#waiting) {
-      if (requests[0]!.startedMs >= startedBeforeMs) continue;
+      if (requests[0]!.startedMs >= startedBeforeMs || matches?.(requests[0]!) === false) continue;
       taken.push(this.#remove(wait));
       wait.cancel();
     }

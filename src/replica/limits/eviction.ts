@@ -26,6 +26,8 @@ export class Eviction {
   /** The keyspaces in which the last attempt evicted nothing. They are skipped until the next tick. */
   readonly #resting = new Set<LimitedKeyspace>();
   #rounds = 0;
+  /** The keyspace of the last applied eviction, if `takeProgress` has not returned it yet. */
+  #progressed: LimitedKeyspace | undefined;
 
   /** `wake` is called when keys may be ready to evict, for example after a read from the disk. */
   constructor(limits: GroupLimits, disk: DiskReads | undefined, wake: () => void) {
@@ -82,8 +84,16 @@ export class Eviction {
       const { limited, bytes } = this.#pending;
       if (this.#limits.of(limited.part.keyspace) === limited) limited.evicted(bytes);
       this.#pending = undefined;
+      this.#progressed = limited;
     }
     for (const limited of this.#limits.all) limited.releaseWritesIfRoom();
+  }
+
+  /** Returns a keyspace from which keys were evicted since the last call, if there is one. */
+  takeProgress(): LimitedKeyspace | undefined {
+    const limited = this.#progressed;
+    this.#progressed = undefined;
+    return limited;
   }
 
   tick(appliedIndex: LogIndex): void {

@@ -1,7 +1,7 @@
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
-import { errorResponse } from "../../../protocol/errors.ts";
+import { errorResponse, STILL_EVICTING } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type ShardId, type Term } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
@@ -407,6 +407,7 @@ export class WriteQueue {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
       else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     }
+    this.#renewWritesWithoutRoom(startedBeforeMs);
     // `takeOlder` also returns the younger writes that are parked behind a timed-out write. These must fail
     // too, or a client's second write of a key could run before the retry of its first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
@@ -415,6 +416,26 @@ export class WriteQueue {
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
     this.#proposals.expire(startedBeforeMs, NOT_IN_TIME);
+  }
+
+  /**
+   * While eviction makes progress, the writes that wait for room must not time out. But a node that has
+   * forwarded a write has a timeout of its own, so the leader returns the write in time, and that node sends
+   * it again. Only a write that comes directly from a client's connection gets a new timeout here.
+   */
+  #renewWritesWithoutRoom(startedBeforeMs: number): void {
+    const limited = this.#eviction?.takeProgress();
+    if (limited === undefined) return;
+    const nowMs = this.#deps.clock.nowMs();
+    const writes = this.#parked.takeOlder(
+      lockDeadlineOf(startedBeforeMs, nowMs),
+      ({ request }) => this.#deps.executor!.lackingRoomFor(request) === limited,
+    );
+    const renewed: QueuedWrite[] = [];
+    for (const write of writes)
+      if (write.sink.ordersWrites === true) renewed.push({ ...write, startedMs: nowMs });
+      else write.sink.reply(write.requestId, STILL_EVICTING);
+    this.#unpark(renewed);
   }
 
   refuseQueued(): void {

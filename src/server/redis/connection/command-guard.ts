@@ -54,7 +54,12 @@ export class CommandGuard {
           !command.hasResult &&
           command.client.withdraws?.(command.position, isDelayed) === true;
         try {
-          handler.execute(request, { reply, withdraws }, requestId, routing);
+          handler.execute(
+            request,
+            { reply, withdraws, ordersWrites: sink.ordersWrites === true },
+            requestId,
+            routing,
+          );
         } catch (error) {
           if (!isPending) throw error;
           reply(requestId, failureResponse(error, log));

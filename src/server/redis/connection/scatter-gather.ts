@@ -7,6 +7,7 @@ import { TransactionAborted } from "../../../data/errors.ts";
 import { errorText, partialWriteText } from "../../../redis/errors.ts";
 import type { NativeRequest, RequestSeries } from "../../../redis/translation.ts";
 import type { CommandContext } from "../context.ts";
+import { sendsPipelines } from "./plan.ts";
 
 /** How many requests a command sends in a row. Other clients are served before it sends more. */
 export const SENT_AT_ONCE = 128;
@@ -20,6 +21,7 @@ const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
  * writes may have happened and others not.
  */
 export class ScatterGather implements ReplySink {
+  readonly ordersWrites: boolean;
   readonly #context: CommandContext;
   readonly #position: number;
   readonly #series: RequestSeries;
@@ -46,6 +48,7 @@ export class ScatterGather implements ReplySink {
    */
   constructor(context: CommandContext, position: number, series: RequestSeries, expectedBytes: number) {
     this.#firstWindow = Math.min(SENT_AT_ONCE, Math.ceil(BYTES_IN_FLIGHT_MAX / expectedBytes));
+    this.ordersWrites = sendsPipelines(context) && series.hasDistinctKeys?.() === true;
     this.#context = context;
     this.#position = position;
     this.#series = series;
