@@ -154,6 +154,8 @@ export const LEVELS = [
       "stepSeeds",
       /** A count can choose a random place among the keys, for RANDOMKEY. */
       "randomPlaces",
+      /** A forwarded request can say that its reads do not count for eviction, for CLIENT NO-TOUCH. */
+      "noTouch",
     ],
   },
 ] as const satisfies readonly {

@@ -44,6 +44,8 @@ export const FLAG_CLOCK = 8;
  * is the highest timestamp that a replica may give to the write.
  */
 export const FLAG_LIMIT = 16;
+/** Set on a forwarded request whose reads do not count as uses for eviction (`client/no-touch.ts`). */
+export const FLAG_NO_TOUCH = 32;
 
 const LENGTH_BYTES = 4;
 const HEADER_BYTES = 6;

@@ -16,6 +16,7 @@ import {
   FLAG_CLOCK,
   FLAG_FORWARDED,
   FLAG_LIMIT,
+  FLAG_NO_TOUCH,
   type Frame,
 } from "../frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
@@ -23,6 +24,7 @@ import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
 import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coordinated.ts";
+import { isNoTouch, noTouch } from "./no-touch.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
@@ -42,7 +44,8 @@ export function encodeRequest(
   const more =
     (caller === undefined ? 0 : FLAG_CALLER) |
     (clock === undefined ? 0 : FLAG_CLOCK) |
-    (limit === undefined ? 0 : FLAG_LIMIT);
+    (limit === undefined ? 0 : FLAG_LIMIT) |
+    (isNoTouch(request) ? FLAG_NO_TOUCH : 0);
   const type = isCoordinated(request) ? COORDINATED : kind.type;
   const mark = beginFrame(writer, type, flags | more, requestId);
   try {
@@ -81,7 +84,8 @@ export function decodeRequest(frame: Frame): ClientRequest {
  * the response to this frame.
  */
 export function decodeForwarded(frame: Frame): ClientRequest {
-  return decode(frame, (frame.flags & FLAG_CALLER) !== 0);
+  const request = decode(frame, (frame.flags & FLAG_CALLER) !== 0);
+  return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : noTouch(request);
 }
 
 function decode(frame: Frame, hasCaller: boolean): ClientRequest {

@@ -1,3 +1,4 @@
+import { isNoTouch } from "../../protocol/client/no-touch.ts";
 import type { KeyWait, Need } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
@@ -70,6 +71,7 @@ export class CoordinatorBatch {
   /** The requests that are left for a later batch. */
   readonly postponed: PendingRequest[] = [];
   readonly #context: BatchContext;
+  readonly #id: BatchId | UnlockedView;
   readonly #keys: FetchedKeys;
   /** The first ones have a run. */
   #requests: PendingRequest[];
@@ -79,8 +81,13 @@ export class CoordinatorBatch {
     // A group that is only slow gets more time with each attempt.
     const silentMs = deps.timings.silentMs * 2 ** Math.max(...requests.map(({ delays }) => delays));
     this.#context = context;
+    this.#id = id;
     this.#requests = requests;
-    this.#keys = new FetchedKeys(shardRange(0, deps.shards()), keptPages);
+    this.#keys = new FetchedKeys(
+      shardRange(0, deps.shards()),
+      keptPages,
+      requests.some(({ request }) => isNoTouch(request)),
+    );
     this.runs = new Runs(deps, machine, this.#keys);
     this.fetcher = new Fetcher(deps, id, this.#keys, silentMs);
   }
@@ -99,6 +106,16 @@ export class CoordinatorBatch {
 
   /** Afterwards each request has a valid run or is postponed. */
   async prepare(): Promise<void> {
+    await this.#runRounds();
+    const touched = this.#keys.touched?.filter((need) => this.#keys.has(need));
+    if (!touched?.length || this.#context.isOver()) return;
+    // Fetch these keys once more without NO-TOUCH, so that their groups count them as used.
+    const { deps, keptPages } = this.#context;
+    const ignored = new FetchedKeys(this.#keys.shards, keptPages);
+    await new Fetcher(deps, this.#id, ignored, deps.timings.silentMs).fetch(touched);
+  }
+
+  async #runRounds(): Promise<void> {
     const { deps, isOver } = this.#context;
     const { clock } = deps.env;
     const { runs } = this;

@@ -85,6 +85,11 @@ export class FetchedKeys implements StoredKeys {
   exhausted: string | undefined;
   bytes = 0;
   /**
+   * A group counts each key that it returns as used. If the batch has a request with NO-TOUCH, it asks the
+   * groups not to, and collects here the keys that do count.
+   */
+  readonly touched: KeyNeed[] | undefined;
+  /**
    * By keyspace with a size limit: the least room among the groups from which the batch has fetched a key,
    * except the full ones.
    */
@@ -105,7 +110,8 @@ export class FetchedKeys implements StoredKeys {
   /** By `keyspaceShardOf`. */
   readonly #lockedShards = new Set<number>();
 
-  constructor(shards: ShardRange, keptPages: KeptPages) {
+  constructor(shards: ShardRange, keptPages: KeptPages, isNoTouch = false) {
+    this.touched = isNoTouch ? [] : undefined;
     this.shards = shards;
     this.keptPages = keptPages;
   }
@@ -220,6 +226,10 @@ export class FetchedKeys implements StoredKeys {
     const fetched = this.#keys.get({ shard, keyspace, key });
     if (fetched === undefined) this.#missing().guess({ kind: "key", shard, keyspace, key, tokens: [] });
     return fetched?.entry;
+  }
+
+  touch(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): void {
+    this.touched?.push({ kind: "head", shard, keyspace, key: new Uint8Array(key), tokens: [] });
   }
 
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {

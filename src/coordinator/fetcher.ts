@@ -1,4 +1,5 @@
 import { CborReader } from "../../protocol/cbor.ts";
+import { noTouch } from "../../protocol/client/no-touch.ts";
 import {
   FOUND,
   isKeyNeed,
@@ -95,7 +96,11 @@ export class Fetcher {
       id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
     // Give each attempt the full timeout. If the time since `progressMs` were deducted, a busy coordinator
     // could use up the timeout itself, and mistake a healthy group for an unavailable one.
-    const response = await exchange(this.#deps, request, this.#silentMs);
+    const response = await exchange(
+      this.#deps,
+      this.#keys.touched === undefined ? request : noTouch(request),
+      this.#silentMs,
+    );
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());

@@ -9,6 +9,7 @@
  *     hash.set(field, value);                    // edits the decoded pages from the root to one leaf
  *     hash.save("hset");                         // hands those edits to the transaction, which logs them
  */
+
 import { equalBytes } from "../lib/bytes.ts";
 import {
   type CollectionType,
@@ -22,6 +23,7 @@ import {
 import { DecodedCollection } from "./decoded-collection.ts";
 import { wrongType } from "./errors.ts";
 import { fieldExpiryIn, firstDeadlineOfKey } from "./field-expiry.ts";
+import { noteRead } from "./note-read.ts";
 import type { Transaction } from "./transaction.ts";
 import { NO_BYTES, Page, ROOT } from "./tree/page.ts";
 import { PageCache } from "./tree/page-cache.ts";
@@ -68,7 +70,7 @@ export class Collection {
     const decoded = transaction.findKept(key) ?? decode(transaction, key);
     if (decoded === undefined) return undefined;
     if (decoded.header.type !== type) throw wrongType();
-    transaction.touch(key);
+    noteRead(transaction, key);
     return new Collection(transaction, key, decoded);
   }
 

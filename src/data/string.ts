@@ -7,6 +7,7 @@ import { equalBytes } from "../lib/bytes.ts";
 import { deadlineOf, hasExpired } from "./deadlines.ts";
 import { wrongType } from "./errors.ts";
 import { formatInt64, isInt64, parseInt64 } from "./integer.ts";
+import { noteRead } from "./note-read.ts";
 import { copiedValue, FALSE, TRUE } from "./responses.ts";
 import type { KeyEntry, Transaction } from "./transaction.ts";
 
@@ -23,7 +24,7 @@ const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits
 export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEntry | undefined {
   const entry = transaction.get(key);
   if (entry?.isCollection) throw wrongType();
-  if (entry !== undefined) transaction.touch(key);
+  if (entry !== undefined) noteRead(transaction, key);
   return entry;
 }
 

@@ -47,7 +47,10 @@ export interface Transaction extends PageStore {
    * next call of any method.
    */
   get(key: Uint8Array): KeyEntry | undefined;
-  /** Records that a client uses the value of a key, so that the key is evicted later than others. */
+  /**
+   * Records that a client uses the value of a key, so that the key is evicted later than others. Commands
+   * other than TOUCH call `noteRead` instead.
+   */
   touch(key: Uint8Array): void;
   /**
    * Reads the next keys of a shard in byte order. The result may have fewer keys than the limit, and belongs
@@ -242,6 +245,8 @@ export interface PageStore {
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
   readonly home: ShardId;
+  /** Set after the transaction has begun, if its client has sent CLIENT NO-TOUCH ON. */
+  isNoTouch: boolean;
   shardOf(key: Uint8Array): ShardId;
   holds(shard: ShardId): boolean;
   readonly holdsAll: boolean;

@@ -66,6 +66,7 @@ export class GroupScope implements ShardScope {
    * stops automatic splits: after a split, such a step could span groups and need the coordinator.
    */
   needsPin = false;
+  isNoTouch = false;
   mayMiss = false;
   misses = 0;
   /** Whether any step of the transaction has needed data that was not in memory. */
@@ -94,6 +95,7 @@ export class GroupScope implements ShardScope {
   begin(home: ShardId, keyspace: KeyspaceId | undefined, layout: KeyLayout | undefined): void {
     this.home = home;
     this.needsPin = false;
+    this.isNoTouch = false;
     this.mayMiss = false;
     this.hasMissed = false;
     this.#stepShard = home;

@@ -1,5 +1,6 @@
 import { parseInt64 } from "../../data/integer.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
+import { noteRead } from "../../data/note-read.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -86,7 +87,7 @@ function copy(transaction: Transaction, args: Arguments, reply: Reply, environme
   if (equalBytes(from, to)) throw new CommandError(SAME_OBJECTS);
   const copies = transaction.get(from) !== undefined && (replaces || transaction.get(to) === undefined);
   if (copies) {
-    transaction.touch(from);
+    noteRead(transaction, from);
     copyKey(transaction, from, to);
   }
   reply.integer(Number(copies));

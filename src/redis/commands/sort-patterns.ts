@@ -1,7 +1,9 @@
 /** The patterns of SORT's options BY and GET, which name a string or a field of a hash for each element. */
+
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { openHash } from "../../data/hash.ts";
+import { noteRead } from "../../data/note-read.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 
@@ -41,7 +43,7 @@ export function lookUp(
   const key = keyFor(pattern, element);
   const entry = key && transaction.get(key);
   if (entry === undefined) return undefined;
-  transaction.touch(key!);
+  noteRead(transaction, key!);
   if (pattern.field === undefined) return entry.isCollection ? undefined : entry.value;
   return typeOf(entry) === "hash" ? openHash(transaction, key!)!.get(pattern.field) : undefined;
 }

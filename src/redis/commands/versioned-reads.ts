@@ -3,8 +3,10 @@
  * and compares their versions (`src/server/redis/connection/double-read.ts`). Clients cannot name these
  * steps, which need the permissions of their command.
  */
+
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { TransactionAborted } from "../../data/errors.ts";
+import { noteRead } from "../../data/note-read.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
@@ -86,7 +88,8 @@ function read(transaction: Transaction, args: Arguments, name: string): Uint8Arr
   for (let i = 2; i < args.length; i++) {
     const entry = transaction.get(args[i]!);
     if (entry !== undefined) existing++;
-    if (entry !== undefined && name !== "exists") transaction.touch(args[i]!);
+    if (entry !== undefined && withValues) noteRead(transaction, args[i]!);
+    else if (entry !== undefined && name === "touch") transaction.touch(args[i]!);
     if (withValues && entry?.isCollection === false) scratch.bytes(entry.value);
     else if (withValues) scratch.nil();
     if (scratch.length > REPLY_BYTES_MAX)

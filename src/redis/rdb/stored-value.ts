@@ -1,10 +1,12 @@
 /** Converts between the value of a key and `RdbValue`. */
+
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { FieldMap } from "../../data/field-map.ts";
 import { createHash, Hash } from "../../data/hash.ts";
 import { createList, pushElement } from "../../data/list.ts";
+import { noteRead } from "../../data/note-read.ts";
 import { addMember, createSet } from "../../data/set.ts";
 import { createSortedSet, SortedSet } from "../../data/sorted-set.ts";
 import { Stream } from "../../data/stream/stream.ts";
@@ -38,7 +40,7 @@ export function loadValue(
   if (entry === undefined) return undefined;
   const type = typeOf(entry);
   if (type === "string") {
-    transaction.touch(key);
+    noteRead(transaction, key);
     return { type, bytes: entry.value };
   }
   const collection = Collection.open(transaction, key, type)!;

@@ -13,6 +13,7 @@
  * them (`lock-table.ts`).
  */
 
+import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import {
   type FinishBatch,
   type Found,
@@ -88,7 +89,8 @@ export class Participant {
    * response only after the entry is committed. Before that, a failover could lose the locks, and the values
    * may come from uncommitted writes.
    */
-  lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
+  lock(request: LockKeys, entry: OpenEntry): WriteResponse {
+    const { id, needs } = request;
     // If the previous batch still holds locks here, this request has arrived before that batch's
     // `finishBatch`. That batch may be committed, so its locks must stay. Return no results, and the
     // coordinator will retry.
@@ -112,7 +114,7 @@ export class Participant {
         if (isKeyNeed(need)) {
           if (!locks.has(keyspaceShard)) locks.set(keyspaceShard, { shard, keyspace, hashes: [] });
           locks.get(keyspaceShard)!.hashes?.push(lockHashOf(need.key));
-          return this.#readKey(need, entry, budget);
+          return this.#readKey(need, entry, budget, !isNoTouch(request));
         }
         const locksAll = locks.has(keyspaceShard) && locks.get(keyspaceShard)!.hashes === undefined;
         return need.kind === "scan" && locksAll
@@ -186,7 +188,7 @@ export class Participant {
     this.locks.apply(command, entry.timeMs);
   }
 
-  #readKey(need: KeyNeed, entry: OpenEntry, budget: RemovalBudget): Found {
+  #readKey(need: KeyNeed, entry: OpenEntry, budget: RemovalBudget, touches: boolean): Found {
     const { overlay } = this.#deps;
     const { shard, keyspace, key, tokens } = need;
     let unchanged: boolean[] = [];
@@ -211,7 +213,7 @@ export class Participant {
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
     }
-    if (found !== undefined) this.#deps.machine.data.touch(shard, keyspace, key);
+    if (found !== undefined && touches) this.#deps.machine.data.touch(shard, keyspace, key);
     return foundKey(overlay, need, found, unchanged);
   }
 

@@ -1,3 +1,4 @@
+import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import { isKeyNeed, type Need, type ReadKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
@@ -15,9 +16,10 @@ import { respond } from "./participant-responses.ts";
  */
 export function readUnlocked(
   { data, locks }: Pick<KeyValueMachine, "data" | "locks">,
-  { needs }: ReadKeys,
+  request: ReadKeys,
   time: Readonly<ReadTime>,
 ): ClientResponse {
+  const { needs } = request;
   const isLocked = (need: Need): boolean =>
     isKeyNeed(need)
       ? locks.hasKey(need.shard, need.keyspace, need.key)
@@ -33,7 +35,7 @@ export function readUnlocked(
     const entry = data.get(shard, keyspace, need.key);
     const exists = entry !== undefined && !hasExpired(endOf(entry), time.clockMs);
     const unchanged = need.tokens.map((token) => data.isUnchanged(shard, keyspace, need.key, exists, token));
-    if (exists) data.touch(shard, keyspace, need.key);
+    if (exists && !isNoTouch(request)) data.touch(shard, keyspace, need.key);
     return foundKey(applied, need, entry, unchanged);
   });
 }

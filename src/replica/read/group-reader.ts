@@ -1,3 +1,4 @@
+import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -124,6 +125,7 @@ export class GroupReader {
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
         transaction.scope.respect(locks);
+        transaction.scope.isNoTouch = isNoTouch(request);
         transaction.scope.mayMiss = mayMiss;
         transaction.scope.allowMisses(true);
         try {

@@ -18,6 +18,7 @@
  * executor with each term, and first waits until the entries of earlier leaders are applied.
  */
 
+import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
@@ -531,6 +532,7 @@ export class Executor implements EntryBuilder {
   #runNative(request: DataWrite): WriteResponse {
     const transaction = this.#transaction;
     if (transaction.onRefusal !== undefined && mayAddData(request)) transaction.expectRoom();
+    transaction.scope.isNoTouch = isNoTouch(request);
     transaction.scope.allowMisses(true);
     try {
       // Limit the CPU time of `transaction` and `batch` requests, which can read many large values. All other

@@ -64,6 +64,8 @@ export interface CommandContext extends Subscriber {
   readonly redirects: boolean;
   /** Set by READONLY: this node's replica serves reads. */
   readsStale: boolean;
+  /** Set by CLIENT NO-TOUCH: reads do not count as uses for eviction. */
+  isNoTouch: boolean;
   /** It has subscriptions. With RESP2 it then takes only a few commands. */
   isSubscribed: boolean;
   /** Set by CLIENT TRACKING. */

@@ -101,9 +101,10 @@ export const CLIENT_COMMAND: CommandRow = {
       name: "no-touch",
       arity: 3,
       flags: ["noscript", "loading", "stale"],
-      summary: "Has no effect: in a database that evicts, the reads of every connection count as uses.",
+      isBarrier: true,
+      summary: "With ON, this connection's reads do not count as uses for eviction, except TOUCH.",
       syntax: "(ON | OFF)",
-      run: acceptSwitch,
+      run: setNoTouch,
     },
     {
       name: "no-evict",
@@ -167,6 +168,12 @@ function setInfo(context: CommandContext, args: Arguments, position: number): vo
   if (option === "LIB-NAME") context.libraryName = value;
   else context.libraryVersion = value;
   context.simple(position, "OK");
+}
+
+function setNoTouch(context: CommandContext, args: Arguments, position: number): void {
+  const mode = optionName(args[2]!);
+  if (mode === "ON" || mode === "OFF") context.isNoTouch = mode === "ON";
+  acceptSwitch(context, args, position);
 }
 
 function acceptSwitch(context: CommandContext, args: Arguments, position: number): void {

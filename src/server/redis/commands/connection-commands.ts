@@ -107,6 +107,7 @@ function reset(context: CommandContext, _args: Arguments, position: number): voi
   context.name = "";
   context.database = undefined;
   context.readsStale = false;
+  context.isNoTouch = false;
   context.transaction = undefined;
   context.watched.clear();
   context.server.subscriptions.removeAll(context);

@@ -43,6 +43,8 @@ const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
 export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
   // Only a script executes WAITAOF on its transaction.
   if (name === "waitaof") return true;
+  // Redis accepts this barrier in a block. It takes effect after the block.
+  if (name === "client|no-touch") return true;
   if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
   return access !== "barrier";
 }

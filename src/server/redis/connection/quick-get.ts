@@ -32,7 +32,7 @@ const request: { -readonly [Field in keyof Get]: Get[Field] } = {
 export function answerGet(client: QuickClient, writer: RespWriter): boolean {
   const { connection, input, server } = client;
   const isPlain = client.transaction === undefined && client.database === undefined && !client.isSubscribed;
-  if (!isPlain || client.tracker !== undefined || isWatched(server)) return false;
+  if (!isPlain || client.tracker !== undefined || client.isNoTouch || isWatched(server)) return false;
   const found = input.peekGet();
   if (found === undefined) return false;
   const startedMs = server.times.startMs();

@@ -73,6 +73,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   database: Keyspace | undefined = undefined;
   redirects: boolean;
   readsStale = false;
+  isNoTouch = false;
   isSubscribed = false;
   tracker: Tracker | undefined = undefined;
   transaction: QueuedCommands | undefined = undefined;
@@ -403,7 +404,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   describe(): string {
     const { monitors, subscriptions } = this.server;
-    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}${this.tracker?.clientFlags ?? ""}`;
+    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}${this.tracker?.clientFlags ?? ""}${this.isNoTouch ? "T" : ""}`;
     return [
       `id=${this.id}`,
       `addr=${this.connection.remote}`,

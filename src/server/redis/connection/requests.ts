@@ -2,6 +2,7 @@ import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../p
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import { coordinated } from "../../../../protocol/client/coordinated.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
+import { noTouch } from "../../../../protocol/client/no-touch.ts";
 import { REQUEST_KINDS } from "../../../../protocol/client/request-kinds.ts";
 import {
   type ClientRequest,
@@ -14,6 +15,7 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import { drawSeed } from "../../../redis/runner/step-random.ts";
+import type { CommandContext } from "../context.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
@@ -130,7 +132,7 @@ function localCall(
     : { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
 }
 
-/** Returns `request` with the connection's keyspace, user and read consistency. */
+/** Returns `request` with the connection's keyspace, user, read consistency and NO-TOUCH mode. */
 export function scoped(client: Client, request: ClientRequest): ClientRequest {
   const { database, readsStale, server } = client;
   let result = request;
@@ -150,5 +152,14 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   ) {
     result = { ...result, consistency: "stale" } as ClientRequest;
   }
+  result = withTouchMode(client, result);
   return server.access.isOpen ? result : withCaller(result, client.identity.caller);
+}
+
+/** Marks the request if the connection has sent CLIENT NO-TOUCH ON, and all nodes know the mark. */
+export function withTouchMode(
+  { isNoTouch, server }: Pick<CommandContext, "isNoTouch" | "server">,
+  request: ClientRequest,
+): ClientRequest {
+  return isNoTouch && server.features.isActive("noTouch") ? noTouch(request) : request;
 }

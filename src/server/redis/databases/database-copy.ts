@@ -16,7 +16,7 @@ import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
-import { replyIn, requestOf } from "../connection/requests.ts";
+import { replyIn, requestOf, withTouchMode } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { findDatabase } from "./database-search.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
@@ -146,10 +146,9 @@ function send(
     if (typeof result === "string") context.error(position, result);
     else done(result);
   };
+  const sent = withCaller(withTouchMode(context, request), access.isOpen ? undefined : SERVER);
   // The handler must not be called from within its own response.
-  clock.endOfTurn(() =>
-    handler.execute(withCaller(request, access.isOpen ? undefined : SERVER), { reply }, 0, "forward"),
-  );
+  clock.endOfTurn(() => handler.execute(sent, { reply, ordersWrites: true }, 0, "forward"));
 }
 
 /** Parses a reply like `*2 $3 abc :-1`. `undefined`: there is no such key. A string is the error of DUMP. */
