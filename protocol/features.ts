@@ -156,6 +156,10 @@ export const LEVELS = [
       "randomPlaces",
       /** A forwarded request can say that its reads do not count for eviction, for CLIENT NO-TOUCH. */
       "noTouch",
+      /**
+       * A node sends a write again if the leader has returned it because an eviction is still making room.
+       */
+      "returnedWrites",
     ],
   },
 ] as const satisfies readonly {

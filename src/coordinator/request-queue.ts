@@ -166,7 +166,8 @@ export class RequestQueue {
 
   /** Notes that a batch has executed the request. */
   executed({ request, notBeforeMs }: PendingRequest): void {
-    if (notBeforeMs > 0) this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
+    if (notBeforeMs > 0 && this.#deps.features.isActive("returnedWrites"))
+      this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
   }
 
   /** Returns a request that was not executed, and lets the others go first. */

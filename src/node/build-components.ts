@@ -204,6 +204,7 @@ export async function buildComponents(
     limits: {
       limits: () => keyspaces.limits,
       areCurrent: () => host.systemReplica.dataAgeMs(env.clock.nowMs()) < SETTINGS_AGE_MS_MAX,
+      features: featuresAt(() => membership.metadata.featureLevel.level),
       random: env.random,
       refused: (keyspace) => keyspaceMeter.refused(keyspace),
       evicted: (keyspace) => keyspaceMeter.evicted(keyspace),

@@ -45,6 +45,7 @@ async function openFull(keys: number, valueBytes: number) {
     {
       limits: () => sizeLimits,
       areCurrent: () => metadata.isCurrent,
+      features: { isActive: () => true },
       random: seededRandom(1),
       refused: () => {},
       evicted: () => {},

@@ -11,6 +11,7 @@
  * 3. It logs their deletion. Meanwhile, further writes may add a little more, and then wait.
  */
 import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
@@ -32,6 +33,7 @@ export interface LimitSettings {
    * may have raised or removed a limit.
    */
   readonly areCurrent: () => boolean;
+  readonly features: Features;
   readonly random: Random;
   /** These two callbacks count refused writes and evictions for the statistics. */
   readonly refused: (keyspace: KeyspaceId | undefined) => void;

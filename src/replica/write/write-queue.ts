@@ -425,7 +425,7 @@ export class WriteQueue {
    */
   #renewWritesWithoutRoom(startedBeforeMs: number): void {
     const limited = this.#eviction?.takeProgress();
-    if (limited === undefined) return;
+    if (limited === undefined || !this.#deps.sizeLimits!.settings.features.isActive("returnedWrites")) return;
     const nowMs = this.#deps.clock.nowMs();
     const writes = this.#parked.takeOlder(
       lockDeadlineOf(startedBeforeMs, nowMs),

@@ -7,7 +7,8 @@ type Choices = Pick<
   MachineOptions,
   "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "coldDisk"
 > &
-  Partial<Pick<MachineOptions, "sizes">>;
+  Partial<Pick<MachineOptions, "sizes">> &
+  Partial<Pick<SimulatedMachine, "program">>;
 
 /** Boots machines with these names. All of them are founders. */
 export function bootFounders(names: readonly string[], choices: Choices): readonly SimulatedMachine[] {
@@ -16,6 +17,9 @@ export function bootFounders(names: readonly string[], choices: Choices): readon
     (member) =>
       new SimulatedMachine({ sizes: {}, ...choices, member, members, joins: false, trace: () => {} }),
   );
-  for (const machine of machines) machine.boot();
+  for (const machine of machines) {
+    machine.program = choices.program ?? machine.program;
+    machine.boot();
+  }
   return machines;
 }
