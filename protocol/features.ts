@@ -160,6 +160,8 @@ export const LEVELS = [
        * A node sends a write again if the leader has returned it because an eviction is still making room.
        */
       "returnedWrites",
+      /** A full group tells the coordinator how much it accepts from steps that free more in other groups. */
+      "overdrafts",
     ],
   },
 ] as const satisfies readonly {

@@ -79,7 +79,13 @@ export const FOUND = unionOf("the result", {
    * group. 0: it is full; 1: see `NO_ROOM_YET`.
    */
   room: { bytes: UINT },
+  /**
+   * Takes the place of `room` if the group is full, but steps that free more elsewhere may still add `bytes`
+   * to it. It needs the feature `overdrafts`.
+   */
+  overdraft: { bytes: UINT },
 });
+export type Room = Extract<Found, { kind: "room" | "overdraft" }>;
 
 /**
  * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found`

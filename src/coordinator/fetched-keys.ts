@@ -3,6 +3,7 @@ import {
   isKeyNeed,
   type KeyNeed,
   type Need,
+  type Room,
 } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
@@ -13,6 +14,7 @@ import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
 import { keyspaceShardOf } from "../replica/state/keyspace-shards.ts";
+import type { FullShards } from "../replica/write/size-change.ts";
 import type { StoredKeys } from "../replica/write/stored-keys.ts";
 import { FetchedCollection, readWhole } from "./fetched-collection.ts";
 import { FetchedScans } from "./fetched-scans.ts";
@@ -91,11 +93,11 @@ export class FetchedKeys implements StoredKeys {
   readonly touched: KeyNeed[] | undefined;
   /**
    * By keyspace with a size limit: the least room among the groups from which the batch has fetched a key,
-   * except the full ones.
+   * except those that must not grow.
    */
   readonly #roomBytes = new Map<KeyspaceId | undefined, number>();
   /** By keyspace: the shards of fetched keys whose groups are full. */
-  readonly #fullShards = new Map<KeyspaceId | undefined, Set<ShardId>>();
+  readonly #fullShards = new Map<KeyspaceId | undefined, Map<ShardId, { mayGrow: boolean }>>();
   /** The time of the batch, for scans. */
   #nowMs = 0;
   #timeChanges = 0;
@@ -134,18 +136,20 @@ export class FetchedKeys implements StoredKeys {
     return false;
   }
 
-  /** How many bytes the batch may add to a keyspace, outside its full shards. */
+  /** How many bytes the batch may add to a keyspace, outside the shards that must not grow. */
   roomIn(keyspace: KeyspaceId | undefined): number {
     return this.#roomBytes.get(keyspace) ?? Number.POSITIVE_INFINITY;
   }
 
-  fullShardsIn(keyspace: KeyspaceId | undefined): ReadonlySet<ShardId> | undefined {
+  fullShardsIn(keyspace: KeyspaceId | undefined): FullShards | undefined {
     return this.#fullShards.get(keyspace);
   }
 
-  noteRoom({ shard, keyspace }: Need, bytes: number): void {
-    if (bytes > 0) this.#roomBytes.set(keyspace, Math.min(bytes, this.roomIn(keyspace)));
-    else this.#fullShards.set(keyspace, (this.#fullShards.get(keyspace) ?? new Set()).add(shard));
+  noteRoom({ shard, keyspace }: Need, { kind, bytes }: Room): void {
+    const mayGrow = bytes > 0;
+    if (mayGrow) this.#roomBytes.set(keyspace, Math.min(bytes, this.roomIn(keyspace)));
+    if (mayGrow && kind === "room") return;
+    this.#fullShards.set(keyspace, (this.#fullShards.get(keyspace) ?? new Map()).set(shard, { mayGrow }));
   }
 
   has(need: Need): boolean {

@@ -133,8 +133,9 @@ export class Fetcher {
       work.charge();
       if (response.remaining === 0 || response.takeNil()) return true;
       const found = FOUND.decode(response);
-      if (found.kind === "room") this.#keys.noteRoom(need, found.bytes);
-      this.#keys.add(need, found.kind === "room" ? FOUND.decode(response) : found);
+      const isRoom = found.kind === "room" || found.kind === "overdraft";
+      if (isRoom) this.#keys.noteRoom(need, found);
+      this.#keys.add(need, isRoom ? FOUND.decode(response) : found);
       return false;
     });
   }

@@ -1,5 +1,6 @@
 /** A full keyspace accepts a transaction or script exactly if it makes the keyspace smaller. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { connect } from "../../src/client/client.ts";
 import { eventually } from "../support/eventually.ts";
 import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
@@ -187,5 +188,57 @@ describe.each([1, 4])("with %d groups", (groups) => {
     const reply = (await client.pipeline(PATHS[path]!(own))).at(-1)!;
     expect(reply).toMatch(isAccepted ? /^[*:]/ : new RegExp(`^${OOM}`));
     expect((await dumps()).map((dump, i) => dump !== before[i])).toEqual(own.map(() => isAccepted));
+  });
+});
+
+describe("steps that move data into a full group", () => {
+  const SHARE = 32 * 1024;
+  const [from, to] = [0, 1].map(
+    (shard) =>
+      Array.from({ length: 99 }, (_, i) => `{${i}}`).find(
+        (tag) => shardOfSlot(slotOf(Buffer.from(tag)), 4) === shard,
+      )!,
+  );
+
+  test.each([
+    ["a full group", 40],
+    ["a group with room", 1],
+  ])("from %s stop after a tenth, until that group has shrunk", async (_name, backlog) => {
+    const [node] = (await startColdNodes(1, { shards: 4, groups: 4 })) as [ColdNode];
+    try {
+      using client = await RespClient.connect(node.memory.port);
+      const fill = (prefix: string, length: number): Promise<string[]> =>
+        client.pipeline(Array.from({ length }, (_, i) => ["SET", `${prefix}${i}`, text(1000)]));
+      await fill(`${from}backlog`, backlog);
+      await fill(`${to}ballast`, 50);
+      await client.call("SET", `${from}job`, text(1000));
+      const admin = await connect({ addresses: [`127.0.0.1:${node.memory.port}`] });
+      await admin.limitKeyspace("0", { bytes: 4 * SHARE, whenFull: "refuse" });
+      admin.close();
+      await eventually("the group is full", 30_000, async () =>
+        (await fill(`${to}ballast`, 1))[0]!.startsWith(OOM),
+      );
+
+      let moved = 0;
+      const move = async (): Promise<string> => {
+        const set = ["SET", `${to}done${moved}`, text(900)];
+        return (await client.pipeline(PATHS.transaction!([["DEL", `${from}job`], set]))).at(-1)!;
+      };
+      for (; moved < 30 && !(await move()).startsWith(OOM); moved++)
+        await client.call(
+          "EVAL",
+          "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], ARGV[1])",
+          "1",
+          `${from}job`,
+          text(1000),
+        );
+      // A tenth of 50 keys, and the step that crosses the line. The group may learn of a step one step late.
+      expect(moved).toBeOneOf([6, 7]);
+
+      await client.call("DEL", `${to}done0`, `${to}done1`, `${to}done2`);
+      expect(await move()).toStartWith("*2");
+    } finally {
+      await node.memory.node.stop();
+    }
   });
 });

@@ -18,6 +18,12 @@ const HIGH_SHARE = 1.05;
  */
 const COORDINATOR_SHARE = 0.02;
 /**
+ * Steps across groups that free more in other groups may let a full group grow by this share of its size.
+ * For example, the removal of a job from one group adds an event to another. Without a bound, one group
+ * could absorb all the data that clients keep adding to the others.
+ */
+const OVERDRAFT_SHARE = 0.1;
+/**
  * Far above the budget, writes may add this share of what is evicted. So they continue after a limit was
  * lowered, and the size falls.
  */
@@ -49,6 +55,8 @@ export class LimitedKeyspace {
   #creditBytes = 0;
   /** Whether the size has been within this limit, so that any excess comes from writes. */
   #hasFitted = false;
+  /** While the keyspace is full: the size at which its overdraft ends. */
+  #overdrawnBytes: number | undefined;
   /** For the writes that have met a full keyspace: the revision of the last write before them. */
   readonly #awaited = new WeakMap<ClientRequest, number>();
   readonly #waiting = new Set<() => void>();
@@ -90,6 +98,17 @@ export class LimitedKeyspace {
 
   get coordinatorRoomBytes(): number {
     return this.roomBytes + COORDINATOR_SHARE * this.part.bytes;
+  }
+
+  /**
+   * How many bytes are left of a full keyspace's overdraft. The first call with a complete count opens it.
+   */
+  overdraftBytes(): number {
+    // Pending writes do not count: their sizes are upper bounds, and a refusal is final.
+    const { bytes } = this;
+    const ceiling = this.#overdrawnBytes ?? (1 + OVERDRAFT_SHARE) * bytes;
+    if (this.#isCounted) this.#overdrawnBytes = ceiling;
+    return ceiling - bytes;
   }
 
   /**
@@ -148,6 +167,7 @@ export class LimitedKeyspace {
     this.#unappliedBytes();
     if (this.#victims?.isExhausted && !this.mustEvict) this.#victims.searchAgain();
     this.#hasFitted ||= this.#isCounted && this.bytes < this.part.bytes;
+    if (this.#overdrawnBytes !== undefined && this.bytes < this.part.bytes) this.#overdrawnBytes = undefined;
     if (this.roomBytes <= 0) return;
     this.#creditBytes = 0;
     this.releaseWrites();

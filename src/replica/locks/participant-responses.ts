@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { FOUND, type Found, type Need } from "../../../protocol/client/participant-requests.ts";
+import { FOUND, type Found, type Need, type Room } from "../../../protocol/client/participant-requests.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 
 /**
@@ -14,15 +14,15 @@ export function respond(
   needs: readonly Need[],
   header: readonly number[],
   find: (need: Need) => Found | undefined,
-  roomFor: (need: Need) => number = () => Number.POSITIVE_INFINITY,
+  roomFor?: (need: Need) => Room | undefined,
 ): WriteResponse {
   return responseOf((writer) => {
     for (const number of header) writer.uint(number);
     for (const need of needs) {
       if (writer.length >= RESPONSE_BYTES) break;
       const found = find(need);
-      const bytes = roomFor(need);
-      if (found !== undefined && Number.isFinite(bytes)) FOUND.encode(writer, { kind: "room", bytes });
+      const room = found && roomFor?.(need);
+      if (room !== undefined) FOUND.encode(writer, room);
       if (found === undefined) writer.nil();
       else FOUND.encode(writer, found);
     }

@@ -22,6 +22,7 @@ import {
   type LockKeys,
   type Need,
   NO_ROOM_YET,
+  type Room,
 } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
@@ -173,10 +174,18 @@ export class Participant {
     return responseOf((writer) => SHARD_LIST.encode(writer, served));
   }
 
-  #roomFor(need: Need): number {
-    const limited = isKeyNeed(need) ? this.#deps.limits?.of(need.keyspace) : undefined;
-    if (limited === undefined) return Number.POSITIVE_INFINITY;
-    return limited.isFull ? 0 : Math.max(NO_ROOM_YET, Math.floor(limited.coordinatorRoomBytes));
+  #roomFor(need: Need): Room | undefined {
+    const { limits } = this.#deps;
+    const limited = isKeyNeed(need) ? limits?.of(need.keyspace) : undefined;
+    if (limited === undefined) return undefined;
+    if (limited.isFull) {
+      const bytes = limits!.settings.features.isActive("overdrafts")
+        ? Math.floor(limited.overdraftBytes())
+        : 0;
+      return bytes > NO_ROOM_YET ? { kind: "overdraft", bytes } : { kind: "room", bytes: 0 };
+    }
+    const bytes = Math.max(NO_ROOM_YET, Math.floor(limited.coordinatorRoomBytes));
+    return Number.isFinite(bytes) ? { kind: "room", bytes } : undefined;
   }
 
   #serves(shard: ShardId): boolean {

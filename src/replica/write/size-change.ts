@@ -1,11 +1,16 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { headerBytesOf, type PageUsage, usageOf } from "../../data/collection-header.ts";
+import { PAGE_LIMITS } from "../../data/tree/balance.ts";
 import { referencesIn } from "../../data/tree/references.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Overlay } from "./overlay.ts";
 
-const TREE_PAGE_BYTES_MAX = 2048;
+/**
+ * The shards of the full groups in a step across groups. A shard that `mayGrow` accepts additions from a
+ * step that frees more elsewhere.
+ */
+export type FullShards = ReadonlyMap<ShardId, { readonly mayGrow: boolean }>;
 
 interface Collection {
   readonly shard: ShardId;
@@ -14,12 +19,13 @@ interface Collection {
   readonly metadata: Uint8Array;
 }
 
-/** The written keys, either before or after a step. */
-interface Contents {
-  /** The bytes of the keys and their values, without pages. */
-  readonly bytes: number;
-  /** The collections with an id, by `nameOf`. */
-  readonly collections: ReadonlyMap<string, Collection>;
+/** The collections with an id among the written keys, by `nameOf`. */
+type Collections = ReadonlyMap<string, Collection>;
+
+/** A shard has grown by at most `addedBytes`, less the bytes of `freed`. */
+interface Change {
+  addedBytes: number;
+  readonly freed: FreedPage[];
 }
 
 /** The result of a step's writes to one page. */
@@ -39,8 +45,8 @@ interface FreedPage {
 
 /**
  * Whether the overlay's mutations from the index `start` on make their keyspace smaller. They must belong to
- * one transaction, whose writes get `revision`. If `fullShards` is given, only their keys count, because
- * space in one group is of no use to another.
+ * one transaction, whose writes get `revision`. With `fullShards`, it is also enough that those shards
+ * become smaller together, but none of them may grow without permission.
  *
  * This compares the real bytes of keys, values and pages. The size counters give all tree pages the same
  * size, so they miss the removal of a few elements, and charge a whole page for the element that begins one.
@@ -51,20 +57,26 @@ export function shrinksKeyspace(
   overlay: Overlay,
   start: number,
   revision: number,
-  fullShards: ReadonlySet<ShardId> | undefined,
+  fullShards: FullShards = new Map(),
 ): boolean {
   const mutations = overlay.mutations.slice(start);
   if (mutations.some(({ kind }) => kind === "clear")) return true;
   const written = new Map<string, KeyMutation>();
   for (const mutation of mutations)
-    if (isKeyMutation(mutation) && (fullShards?.has(mutation.shard) ?? true))
-      written.set(nameOfBytes(mutation.key), mutation);
-  const after = contentsOf(overlay, written.values());
+    if (isKeyMutation(mutation)) written.set(nameOfBytes(mutation.key), mutation);
+  const changes = new Map<ShardId, Change>(
+    mutations.map(({ shard }) => [shard, { addedBytes: 0, freed: [] }]),
+  );
+  const after = countKeys(overlay, written.values(), changes, 1);
   overlay.truncate(start);
   try {
-    const before = contentsOf(overlay, written.values());
-    const { addedBytes, freed } = comparePages(mutations, before.collections, after.collections);
-    return holdMoreThan(overlay, freed, after.bytes - before.bytes + addedBytes);
+    countPages(mutations, countKeys(overlay, written.values(), changes, -1), after, changes);
+    const full: Change[] = [];
+    for (const [shard, change] of changes) {
+      if (fullShards.has(shard)) full.push(change);
+      if (fullShards.get(shard)?.mayGrow === false && !freesAtLeast(overlay, [change], 0)) return false;
+    }
+    return freesAtLeast(overlay, [...changes.values()], 1) || freesAtLeast(overlay, full, 1);
   } finally {
     for (const mutation of mutations) overlay.add(mutation, revision);
   }
@@ -74,15 +86,20 @@ function nameOf(shard: ShardId, id: number): string {
   return `${shard}:${id}`;
 }
 
-function contentsOf(overlay: Overlay, keys: Iterable<KeyMutation>): Contents {
+/** Adds or subtracts the present bytes of the keys and their values, without pages. */
+function countKeys(
+  overlay: Overlay,
+  keys: Iterable<KeyMutation>,
+  changes: ReadonlyMap<ShardId, Change>,
+  sign: 1 | -1,
+): Collections {
   const collections = new Map<string, Collection>();
-  let bytes = 0;
   let failure: unknown;
   for (const { shard, keyspace, key } of keys) {
     try {
       const entry = overlay.get(shard, keyspace, key);
       if (entry === undefined) continue;
-      bytes += key.length + entry.value.length;
+      changes.get(shard)!.addedBytes += sign * (key.length + entry.value.length);
       const usage = entry.isCollection ? usageOf(entry.value) : undefined;
       if (usage === undefined || usage.id === 0) continue;
       collections.set(nameOf(shard, usage.id), {
@@ -98,36 +115,37 @@ function contentsOf(overlay: Overlay, keys: Iterable<KeyMutation>): Contents {
     }
   }
   if (failure !== undefined) throw failure;
-  return { bytes, collections };
+  return collections;
 }
 
-/** The pages have grown by at most `addedBytes`, less the bytes of `freed`. This reads no page. */
-function comparePages(
+/** Adds the changes of pages. This reads no page. */
+function countPages(
   mutations: readonly Mutation[],
-  before: Contents["collections"],
-  after: Contents["collections"],
-): { readonly addedBytes: number; readonly freed: FreedPage[] } {
-  const changes = pageChanges(mutations);
-  const freed: FreedPage[] = [];
-  let addedBytes = 0;
-  for (const [name, { usage }] of after) {
+  before: Collections,
+  after: Collections,
+  changes: ReadonlyMap<ShardId, Change>,
+): void {
+  const changedPages = pageChanges(mutations);
+  for (const [name, { shard, usage }] of after) {
+    const change = changes.get(shard)!;
     const collection = before.get(name);
-    const pages = changes.get(name);
-    if (pages === "copied") addedBytes += usage.treePages * TREE_PAGE_BYTES_MAX + usage.overflowBytes;
+    const pages = changedPages.get(name);
+    if (pages === "copied")
+      change.addedBytes += usage.treePages * PAGE_LIMITS.leafBytes + usage.overflowBytes;
     else
       for (const [page, { bytes, isReplaced }] of pages ?? []) {
-        addedBytes += bytes;
+        change.addedBytes += bytes;
         if (isReplaced && collection !== undefined && page < collection.usage.nextPage)
-          freed.push({ collection, page, isSubtree: false });
+          change.freed.push({ collection, page, isSubtree: false });
       }
   }
   for (const [name, collection] of before) {
     if (after.has(name)) continue;
-    const { usage, metadata } = collection;
-    addedBytes -= usage.overflowBytes;
-    freed.push(...subtreesIn(collection, metadata, headerBytesOf(metadata)));
+    const { shard, usage, metadata } = collection;
+    const change = changes.get(shard)!;
+    change.addedBytes -= usage.overflowBytes;
+    change.freed.push(...subtreesIn(collection, metadata, headerBytesOf(metadata)));
   }
-  return { addedBytes, freed };
 }
 
 /** The changes by collection and page number. */
@@ -155,14 +173,15 @@ function subtreesIn(collection: Collection, bytes: Uint8Array, start = 0): Freed
 }
 
 /**
- * Whether the freed pages hold more than `bytes`. This reads only as many as the answer needs, so the work
- * depends on what a step adds, however much it deletes.
+ * Whether `changes` together free at least `bytes` more than they add. This reads only as many freed pages as
+ * the answer needs, so the work depends on what a step adds, however much it deletes.
  */
-function holdMoreThan(overlay: Overlay, freed: FreedPage[], bytes: number): boolean {
-  let sum = 0;
+function freesAtLeast(overlay: Overlay, changes: readonly Change[], bytes: number): boolean {
+  const freed = changes.flatMap((change) => change.freed);
+  let sum = changes.reduce((total, { addedBytes }) => total - addedBytes, 0);
   let failure: unknown;
   for (const { collection, page, isSubtree } of freed) {
-    if (sum > bytes) break;
+    if (sum >= bytes) break;
     try {
       const content = overlay.getPage(collection.shard, collection.keyspace, collection.usage.id, page);
       sum += content.length;
@@ -170,9 +189,9 @@ function holdMoreThan(overlay: Overlay, freed: FreedPage[], bytes: number): bool
     } catch (error) {
       // Guess the size of a page that must be fetched, so that enough pages are fetched together.
       failure ??= error;
-      sum += TREE_PAGE_BYTES_MAX / 2;
+      sum += PAGE_LIMITS.leafBytes / 2;
     }
   }
   if (failure !== undefined) throw failure;
-  return sum > bytes;
+  return sum >= bytes;
 }

@@ -35,7 +35,7 @@ import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
-import { shrinksKeyspace } from "./size-change.ts";
+import { type FullShards, shrinksKeyspace } from "./size-change.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
 /**
@@ -84,7 +84,7 @@ export class WriteTransaction implements Transaction {
    * The coordinator sets this with `onRefusal`, because only some groups may be full. A step is then refused
    * only if it writes to one of these shards.
    */
-  fullShards: ReadonlySet<ShardId> | undefined;
+  fullShards: FullShards | undefined;
   /** Whether `reserve` must refuse the current step if it has written to `fullShards`. */
   #needsRoom = false;
   /** Set after `begin` if the keyspace has a size limit: the bytes that are left below the limit. */
