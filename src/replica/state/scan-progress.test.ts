@@ -1,6 +1,6 @@
 /** Scans that run in slices must end, whatever is written between the slices. */
 import { expect, test } from "bun:test";
-import { keyspaceId, shardId } from "../../../protocol/ids.ts";
+import { keyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
@@ -9,10 +9,14 @@ import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { openLsm } from "../../storage/lsm.ts";
+import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
+import { startWatch } from "../feed/key-listing.ts";
 import { Victims } from "../limits/victims.ts";
+import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
+import { ScanSnapshots } from "../read/scan-snapshots.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { EngineKeys } from "./engine-keys.ts";
-import { GroupData } from "./group-data.ts";
+import { FIRST_REVISION, GroupData } from "./group-data.ts";
 
 const SHARD = shardId(0);
 const DELETED_KEYS = 10_000;
@@ -26,7 +30,7 @@ async function openGroup() {
   const engine = await openLsm(env, "/d");
   const buffer = new ApplyBuffer(engine);
   const data = new GroupData(shardRange(0), new EngineKeys(), buffer, "");
-  return { buffer, data, [Symbol.asyncDispose]: () => engine.close() };
+  return { engine, buffer, data, [Symbol.asyncDispose]: () => engine.close() };
 }
 
 test("a scan can start although each turn writes more entries than a slice sorts", async () => {
@@ -77,4 +81,37 @@ test.each(Object.keys(SEARCHES))("%s passes deleted keys while writes cut the em
     }
   }
   expect(turns).toBeLessThan(TURNS_MAX);
+});
+
+test("the listing of a watch resumes behind the deleted keys that it has passed", async () => {
+  await using group = await openGroup();
+  const { engine, buffer, data } = group;
+  const deletedKeys = SKIPPED_KEYS_PER_TURN + 1000;
+  for (let i = 0; i < deletedKeys; i++) buffer.delete(data.engineKey(SHARD, undefined, keyAt(i)));
+  buffer.put(data.engineKey(SHARD, undefined, LAST), LAST, 0, 2);
+  data.revision = FIRST_REVISION;
+  data.prepareScan(Number.POSITIVE_INFINITY);
+  const self = { node: nodeId("n1"), address: "" };
+  const env = { clock: systemClock(), random: seededRandom(1) };
+  const snapshots = new ScanSnapshots({ ...env, engine, keys: new EngineKeys(), self, max: 1 });
+  using _ = { [Symbol.dispose]: () => snapshots.closeAll() };
+  const layout = { shards: 1, slotOfKeyspace: () => undefined, hasCoordinator: () => false };
+  const deps = { data, snapshots, layout, history: () => "", feedSizes: DEFAULT_FEED_SIZES };
+  const time = { index: 1, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
+  const pageAt = (cursor: Uint8Array | undefined) => {
+    const request = { kind: "watchStart", shard: SHARD, key: utf8(""), isPrefix: true, cursor } as const;
+    const page = startWatch(deps, request, time);
+    if (page.kind !== "changes") throw new Error(`the listing failed: ${Bun.inspect(page)}`);
+    return page;
+  };
+
+  const first = pageAt(new Uint8Array(0));
+  expect(first.body).toHaveLength(0);
+  // These writes make the engine forget most of the span that the first page has found empty.
+  for (let i = 0; i < deletedKeys; i += 8) buffer.put(data.engineKey(SHARD, undefined, keyAt(i)), LAST, 0, 3);
+  data.prepareScan(Number.POSITIVE_INFINITY);
+  const before = engine.stats().deletedKeysScanned;
+  const second = pageAt(first.cursor);
+  expect([Buffer.from(second.body).includes("last"), second.cursor]).toEqual([true, undefined]);
+  expect(engine.stats().deletedKeysScanned - before).toBeLessThan(2000);
 });
