@@ -1,1 +1,0 @@
-export { ReadWindow } from "../../../net/read-window.ts";
