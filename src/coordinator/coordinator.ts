@@ -131,9 +131,14 @@ export class Coordinator {
       else if (this.#mayBeUnlocked(request)) this.#unlockedReads(replica).add(request, sink, requestId);
       else sink.reply(requestId, { ...response, message: `${response.message}; ${FULL_DISK_HINT}` });
     };
+    const queued: ReplySink = {
+      reply,
+      ordersWrites: sink.ordersWrites === true,
+      withdraws: (_id, isDelayed) => sink.withdraws?.(requestId, isDelayed) === true,
+    };
     if (host.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
       this.#unlockedReads(replica).add(request, sink, requestId);
-    else this.#start(replica).add(request, { reply, ordersWrites: sink.ordersWrites === true }, requestId);
+    else this.#start(replica).add(request, queued, requestId);
   }
 
   /**

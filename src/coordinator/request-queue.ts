@@ -17,7 +17,7 @@ import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protoco
 import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
-import { NO_ROOM } from "../replica/limits/limited-keyspace.ts";
+import { mayKeepWaiting, NO_ROOM } from "../replica/limits/limited-keyspace.ts";
 import { withoutPop } from "../replica/locks/waiting-writes.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { GroupSessions } from "../replica/state/group-sessions.ts";
@@ -250,7 +250,7 @@ export class RequestQueue {
       const isEvicting = roomFoundMs !== undefined && roomFoundMs > pending.startedMs;
       const waitMs = behind === undefined && !isEvicting ? PATIENCE * timings.waitMs : timings.waitMs;
       if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= nowMs - waitMs) return false;
-      if (isEvicting && behind === undefined && pending.sink.ordersWrites === true) {
+      if (isEvicting && behind === undefined && mayKeepWaiting(pending.sink, pending.requestId)) {
         pending.startedMs = nowMs;
         return false;
       }

@@ -1,3 +1,4 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
@@ -38,6 +39,14 @@ export const NO_ROOM = errorResponse(
   "UNAVAILABLE",
   "the keyspace is above its size limit, and eviction did not make room in time; nothing was done",
 );
+
+/**
+ * Whether a write that has waited long for room may get a new timeout. That needs a client on this node that
+ * is still connected: a client that has given up may since have deleted or overwritten the key.
+ */
+export function mayKeepWaiting(sink: ReplySink, requestId: number): boolean {
+  return sink.ordersWrites === true && sink.withdraws?.(requestId, true) !== true;
+}
 
 /** The size of a group's part of a keyspace, and what the leader does about it. */
 export class LimitedKeyspace {

@@ -18,7 +18,7 @@ import { ParkedWrites } from "../disk/parked-writes.ts";
 import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { Eviction } from "../limits/eviction.ts";
-import { NO_ROOM } from "../limits/limited-keyspace.ts";
+import { mayKeepWaiting, NO_ROOM } from "../limits/limited-keyspace.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
@@ -433,7 +433,7 @@ export class WriteQueue {
     );
     const renewed: QueuedWrite[] = [];
     for (const write of writes)
-      if (write.sink.ordersWrites === true) renewed.push({ ...write, startedMs: nowMs });
+      if (mayKeepWaiting(write.sink, write.requestId)) renewed.push({ ...write, startedMs: nowMs });
       else write.sink.reply(write.requestId, STILL_EVICTING);
     this.#unpark(renewed);
   }

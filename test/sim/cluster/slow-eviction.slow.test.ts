@@ -55,8 +55,11 @@ async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
   await run(clients[0]!.send([["MSET", ...pairs.flat()]], LIMIT_MS));
   await pass(1000);
 
-  /** Sends one command on each connection. A leader meanwhile evicts a few keys every `pauseMs`. */
-  const write = async (commandOf: (writer: number) => Words, pauseMs: number) => {
+  /**
+   * Sends one command on each connection, which closes after `timeoutMs` without a reply. A leader meanwhile
+   * evicts a few keys every `pauseMs`.
+   */
+  const write = async (commandOf: (writer: number) => Words, pauseMs: number, timeoutMs = LIMIT_MS) => {
     const { next } = Eviction.prototype;
     const startedMs = clock.nowMs();
     let nextMs = startedMs + pauseMs;
@@ -66,10 +69,19 @@ async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
       if (choice !== undefined) nextMs = clock.nowMs() + pauseMs;
       return choice;
     });
-    const replies = await run(Promise.all(clients.map((client, i) => client.send([commandOf(i)], LIMIT_MS))));
-    return { replies: replies.flat(), durationMs: clock.nowMs() - startedMs };
+    const replies = await run(
+      Promise.all(clients.map((client, i) => client.send([commandOf(i)], timeoutMs))),
+    );
+    const durationMs = clock.nowMs() - startedMs;
+    if (clients.some(({ isOpen }) => !isOpen)) await pass(REQUEST_TIMEOUT_MS);
+    return { replies: replies.flat(), durationMs };
   };
-  return write;
+  const countKeys = async (keys: readonly string[]): Promise<number> => {
+    await pass(1000);
+    await run(clients[0]!.open());
+    return Number((await run(clients[0]!.send([["EXISTS", ...keys]], LIMIT_MS)))[0]);
+  };
+  return { write, countKeys };
 }
 
 const WRITES: readonly [string, number, (key: string) => Words, string][] = [
@@ -82,23 +94,31 @@ describe.each([1, 3])("on %d nodes", (count) => {
   test.each(WRITES)(
     "%s outlasts its timeout while keys are evicted, and runs once",
     async (_, groups, of, reply) => {
-      const write = await startFull(groups, count);
+      const { write } = await startFull(groups, count);
       const { replies, durationMs } = await write((writer) => of(keyIn(0, `large${writer}`)), 500);
       expect(replies).toEqual(times(WRITERS, () => reply));
       expect(durationMs).toBeGreaterThan(1.5 * REQUEST_TIMEOUT_MS);
     },
   );
+
+  test.each(WRITES)("%s gets no new timeout after its client has left", async (_, groups, of) => {
+    const { write, countKeys } = await startFull(groups, count);
+    const keys = times(WRITERS, (writer) => keyIn(0, `large${writer}`));
+    await write((writer) => of(keys[writer]!), 500, 100);
+    // Eviction is fast again, so the writes that still waited would all run now.
+    expect(await countKeys(keys)).toBeLessThan(WRITERS);
+  });
 });
 
 test.each(WRITES)("%s fails after its timeout if no key is evicted", async (_, groups, of) => {
-  const write = await startFull(groups);
+  const { write } = await startFull(groups);
   const { replies, durationMs } = await write((writer) => of(keyIn(0, `large${writer}`)), LIMIT_MS);
   expect(Bun.inspect(replies)).toContain("eviction did not make room in time");
   expect(durationMs).toBeLessThan(2 * REQUEST_TIMEOUT_MS);
 });
 
 test("an MSET that is sent in parts outlasts its timeout too", async () => {
-  const write = await startFull(1);
+  const { write } = await startFull(1);
   const pairs = times(10_001, (i) => [keyIn(i % 4, String(i)), ""]);
   const large = (writer: number): Words => ["SET", keyIn(0, `large${writer}`), VALUE];
   const { replies } = await write((i) => (i === WRITERS - 1 ? ["MSET", ...pairs.flat()] : large(i)), 500);
@@ -108,7 +128,7 @@ test("an MSET that is sent in parts outlasts its timeout too", async () => {
 test.each([WRITES[0]!, WRITES[2]!])(
   "below feature level 6, %s keeps its whole timeout",
   async (_, groups, of) => {
-    const write = await startFull(groups, 1, { version: "0.5.0", featureLevel: 5 });
+    const { write } = await startFull(groups, 1, { version: "0.5.0", featureLevel: 5 });
     const { replies } = await write((writer) => of(keyIn(0, `large${writer}`)), 500);
     expect(Bun.inspect(replies)).toContain("eviction did not make room in time");
   },
