@@ -186,7 +186,7 @@ async function startCrowded() {
     for (const request of ofCrowd) handler.release(request);
     return kinds;
   };
-  return { client, held, finish };
+  return { handler, client, held, finish };
 }
 
 test("on a crowded node, reads wait in their connection, and other requests pass them", async () => {
@@ -197,6 +197,25 @@ test("on a crowded node, reads wait in their connection, and other requests pass
   await waitFor(() => held.at(-1)?.request.kind === "ping");
   expect(held.map(({ request }) => request.kind)).toEqual(["get", "get", "get", "get", "put", "ping"]);
   expect((await finish(102)).filter((kind) => kind === "value")).toHaveLength(100);
+});
+
+test("reads that are answered at once do not allow a connection more waiting reads", async () => {
+  const { handler, client, held, finish } = await startCrowded();
+  // These reads fill the window, which starts its first period.
+  for (let id = 0; id < 4; id++) client.send(get("k"), id);
+  await waitFor(() => held.length === 4);
+  handler.answer = { kind: "value", value: undefined, ageMs: 0 };
+  handler.held = undefined;
+  for (const request of held.splice(0)) handler.release(request);
+  for (let id = 0; id < 100; id++) client.send(get("k"), id);
+  for (let i = 0; i < 104; i++) await client.next();
+  handler.held = held;
+  for (let id = 0; id < 100; id++) client.send(get("k"), id);
+  client.send({ kind: "ping" }, 100);
+  await waitFor(() => held.at(-1)?.request.kind === "ping");
+  const started = held.length - 1;
+  await finish(101);
+  expect(started).toBe(4);
 });
 
 test("on a crowded node, a read-only transaction counts with all its keys", async () => {

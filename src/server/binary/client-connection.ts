@@ -204,7 +204,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#inFlight--;
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
     this.#reads[slot] = undefined;
-    this.#window.remove(this.#windowKeys[slot]!, response.kind !== "error");
+    const keys = this.#windowKeys[slot]!;
+    if (keys > 0) this.#window.remove(keys, response.kind !== "error");
     const admittedMs = this.#admittedMs[slot];
     if (admittedMs !== undefined)
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
@@ -298,8 +299,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
         });
       return;
     }
-    const keys = keysToRead(request);
-    const mustWait = keys > 0 && (this.#queuedReads.length > 0 || this.#window.isFull);
+    const mustWait = (this.#queuedReads.length > 0 || this.#window.isFull) && keysToRead(request) > 0;
     const writeBytes = isWrite(request) ? bytesOfRequest(request) : undefined;
     // Every transaction passes the `WriteGate`. In `#queuedReads`, it would take room from other writes.
     if (mustWait && writeBytes !== undefined) {
@@ -326,7 +326,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#ids[slot] = frame.requestId;
     this.#writeBytes[slot] = writeBytes ?? 0;
     this.#admittedMs[slot] = admittedMs;
-    this.#windowKeys[slot] = keys;
+    this.#windowKeys[slot] = 0;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);
@@ -336,8 +336,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   #start(request: ClientRequest, slot: number): void {
-    this.#window.add(this.#windowKeys[slot]!);
     this.#dispatch(request, slot);
+    // A read that was answered at once must not widen the window, which is for the reads that wait.
+    if (this.#ids[slot] === ANSWERED) return;
+    const keys = keysToRead(request);
+    this.#windowKeys[slot] = keys;
+    this.#window.add(keys);
   }
 
   #refusalOf(request: ClientRequest): ErrorResponse | undefined {
