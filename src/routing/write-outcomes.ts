@@ -13,7 +13,7 @@ export const UNKNOWN_OUTCOME = errorResponse(
 );
 export const WITHDRAWN = errorResponse(
   "UNAVAILABLE",
-  "the client closed the connection while the request waited for a leader; nothing was done",
+  "the request was withdrawn, because the client closed the connection or the node is stopping; nothing was done",
 );
 export const OVERTAKEN = errorResponse(
   "UNAVAILABLE",
