@@ -201,14 +201,15 @@ test("on a crowded node, reads wait in their connection, and other requests pass
 
 test("reads that are answered at once do not allow a connection more waiting reads", async () => {
   const { handler, client, held, finish } = await startCrowded();
-  // These reads fill the window, which starts its first period.
-  for (let id = 0; id < 4; id++) client.send(get("k"), id);
-  await waitFor(() => held.length === 4);
+  // The fifth read finds the window full, which starts the window's first period.
+  for (let id = 0; id < 5; id++) client.send(get("k"), id);
+  client.send({ kind: "ping" }, 5);
+  await waitFor(() => held.length === 5);
   handler.answer = { kind: "value", value: undefined, ageMs: 0 };
   handler.held = undefined;
   for (const request of held.splice(0)) handler.release(request);
   for (let id = 0; id < 100; id++) client.send(get("k"), id);
-  for (let i = 0; i < 104; i++) await client.next();
+  for (let i = 0; i < 106; i++) await client.next();
   handler.held = held;
   for (let id = 0; id < 100; id++) client.send(get("k"), id);
   client.send({ kind: "ping" }, 100);
@@ -218,7 +219,7 @@ test("reads that are answered at once do not allow a connection more waiting rea
   expect(started).toBe(4);
 });
 
-test("on a crowded node, a read-only transaction counts with all its keys", async () => {
+test("on a crowded node, a read-only transaction counts with all its keys, and a ping passes it", async () => {
   const { client, held, finish } = await startCrowded();
   const success = ["a", "b", "c", "d"].map((key) => ({ kind: "get", key: utf8(`{k}${key}`) }) as const);
   const lists = { compare: [], success, failure: [] };
@@ -226,9 +227,10 @@ test("on a crowded node, a read-only transaction counts with all its keys", asyn
   for (let id = 0; id < 10; id++)
     encodeRequest(writer, { kind: "transaction", stamp: NO_SESSION, key: success[0]!.key, ...lists }, id);
   client.raw.write(writer.view());
-  await waitFor(() => held.length > 0);
-  expect(held).toHaveLength(1);
-  expect(await finish(10)).toEqual(Array(10).fill("value"));
+  client.send({ kind: "ping" }, 10);
+  await waitFor(() => held.at(-1)?.request.kind === "ping");
+  expect(held).toHaveLength(2);
+  expect((await finish(11)).filter((kind) => kind === "value")).toHaveLength(10);
 });
 
 test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {

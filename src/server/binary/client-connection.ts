@@ -73,6 +73,9 @@ const TOO_MANY_WATCHES = errorResponse(
   `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
 );
 
+/** A larger read-only transaction waits in the input, which bounds the memory of `#queuedReads`. */
+const QUEUED_TRANSACTION_BYTES_MAX = 64 * 1024;
+
 /**
  * The mask at which request slots wrap around, for `DeferredReads.first`. The slots of this connection never
  * wrap, so the mask is as large as possible.
@@ -122,8 +125,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   #subscription = -1;
   #knownView: number | undefined;
   /**
-   * A write that waits because the node has too many bytes of writes in flight (`WriteGate`), or a read-only
-   * transaction that waits for room in `#window`.
+   * A write that waits because the node has too many bytes of writes in flight (`WriteGate`), or a large
+   * read-only transaction that waits for room in `#window`.
    */
   #blocked: Frame | undefined;
 
@@ -300,12 +303,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       return;
     }
     const mustWait = (this.#queuedReads.length > 0 || this.#window.isFull) && keysToRead(request) > 0;
-    const writeBytes = isWrite(request) ? bytesOfRequest(request) : undefined;
-    // Every transaction passes the `WriteGate`. In `#queuedReads`, it would take room from other writes.
-    if (mustWait && writeBytes !== undefined) {
+    if (mustWait && isWrite(request) && bytesOfRequest(request) > QUEUED_TRANSACTION_BYTES_MAX) {
       this.#blocked = frame;
       return;
     }
+    // A queued read-only transaction skips the `WriteGate`, where it would take room from writes.
+    const writeBytes = isWrite(request) && !mustWait ? bytesOfRequest(request) : undefined;
     const admittedMs = writeBytes === undefined ? undefined : this.connection.admitWrite(writeBytes);
     if (writeBytes !== undefined && admittedMs === undefined) {
       this.#blocked = frame;
