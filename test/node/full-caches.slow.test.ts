@@ -217,15 +217,16 @@ test("of the steps across groups, only those that write to a full group are refu
   expect(await client.call("DBSIZE")).toBe(":6");
 });
 
-test("a deletion in a group that has room does not pay for a write to a full group", async () => {
+test("a step may write to a full group if the keyspace or the full groups become smaller", async () => {
   const client = await start("0", "refuse", { groups: 4 });
   const [full, other] = TAGS as [string, string];
   await client.call("MSET", `${full}large`, "v".repeat(LIMIT / 4), `${full}old`, VALUE, `${other}old`, VALUE);
-  const script = "redis.call('del', KEYS[1]) return redis.call('set', KEYS[2], 'v', 'NX')";
+  const script = "redis.call('del', KEYS[1]) return redis.call('set', KEYS[2], 'v')";
   const replace = (old: string) => client.call("EVAL", script, "2", old, `${full}new`);
-  expect(await replace(`${other}old`)).toStartWith("-OOM");
+  expect(await replace(`${other}missing`)).toStartWith("-OOM");
+  expect(await replace(`${other}old`)).toBe("+OK");
   expect(await replace(`${full}old`)).toBe("+OK");
-  const move = "local v = redis.call('getdel', KEYS[1]) return redis.call('set', KEYS[2], v .. v)";
+  const move = "redis.call('set', KEYS[1], '') return redis.call('set', KEYS[2], 'longer')";
   expect(await client.call("EVAL", move, "2", `${full}new`, `${other}new`)).toBe("+OK");
 });
 
