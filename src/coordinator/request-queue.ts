@@ -18,6 +18,7 @@ import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
 import { mayKeepWaiting, NO_ROOM } from "../replica/limits/limited-keyspace.ts";
+import { VacatedPlaces } from "../replica/limits/vacated-places.ts";
 import { withoutPop } from "../replica/locks/waiting-writes.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { GroupSessions } from "../replica/state/group-sessions.ts";
@@ -36,6 +37,9 @@ export interface PendingRequest {
   readonly requestId: number;
   /** When its timeout began. */
   startedMs: number;
+  /** Its place in line, which is the time of its arrival unless it has taken a vacated place. */
+  place: number;
+  hasLackedRoom: boolean;
   readonly bytes: number;
   /** For the random numbers of its commands. */
   readonly seed: number;
@@ -105,6 +109,7 @@ export class RequestQueue {
   #prefersShared = false;
   /** By keyspace: when a request that had waited for room was last executed. */
   readonly #roomFoundMs = new Map<KeyspaceId | undefined, number>();
+  readonly #vacated = new VacatedPlaces();
 
   constructor(
     deps: CoordinatorDependencies,
@@ -137,12 +142,15 @@ export class RequestQueue {
     const refusal = hasSeveralSteps({ request }) ? undefined : this.#refusalOf(needs);
     const declared = refusal === undefined ? needs : [];
     this.#bytes += bytes;
+    const nowMs = env.clock.nowMs();
     this.#requests.push({
       request,
       stamp: request.kind === "query" ? NO_SESSION : { ...request.stamp },
       sink,
       requestId,
-      startedMs: env.clock.nowMs(),
+      startedMs: nowMs,
+      place: nowMs,
+      hasLackedRoom: false,
       bytes,
       seed: env.random.below(2 ** 32),
       declared,
@@ -160,8 +168,13 @@ export class RequestQueue {
   /** Returns requests that a batch has not executed. They keep their place. */
   putBack(requests: readonly PendingRequest[]): void {
     if (requests.length === 0) return;
-    for (const pending of requests) this.#readmit(pending);
-    this.#requests = [...requests, ...this.#requests].sort((a, b) => a.startedMs - b.startedMs);
+    for (const pending of requests) {
+      this.#readmit(pending);
+      if (pending.notBeforeMs === 0 || pending.hasLackedRoom) continue;
+      pending.hasLackedRoom = true;
+      pending.place = this.#vacated.take(pending.request.keyspace) ?? pending.place;
+    }
+    this.#requests = [...requests, ...this.#requests].sort((a, b) => a.place - b.place);
   }
 
   /** Notes that a batch has executed the request. */
@@ -254,6 +267,7 @@ export class RequestQueue {
         pending.startedMs = nowMs;
         return false;
       }
+      if (isEvicting && behind === undefined) this.#vacated.add(pending.request.keyspace, pending.place);
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
       const late = isEvicting ? STILL_EVICTING : pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;

@@ -25,7 +25,10 @@ import { Misses } from "./misses.ts";
 import { ReplayedClock } from "./replayed-clock.ts";
 import type { PendingRequest } from "./request-queue.ts";
 
-/** A request whose keyspace must evict keys first is retried after this time. */
+/**
+ * Requests whose keyspace must evict keys first are retried at multiples of this time. So they share a batch,
+ * in which the first in line gets the room.
+ */
 const ROOM_RETRY_MS = 10;
 
 /** One execution of a request. It sees the writes of the requests before it in the batch. */
@@ -190,7 +193,7 @@ export class Runs {
       request.kind !== "query" &&
       needsRoom(request, this.#deps.runner)
     ) {
-      pending.notBeforeMs = this.#deps.env.clock.nowMs() + ROOM_RETRY_MS;
+      pending.notBeforeMs = (Math.floor(this.#deps.env.clock.nowMs() / ROOM_RETRY_MS) + 1) * ROOM_RETRY_MS;
       return false;
     }
     const transaction = this.#transaction;

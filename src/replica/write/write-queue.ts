@@ -13,12 +13,14 @@ import {
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
+import type { Wait } from "../disk/parked.ts";
 import { MISSED_RUNS_MAX, ON_DISK } from "../disk/parked.ts";
 import { ParkedWrites } from "../disk/parked-writes.ts";
 import { PrefetchingWork } from "../disk/prefetching-work.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { Eviction } from "../limits/eviction.ts";
 import { mayKeepWaiting, NO_ROOM } from "../limits/limited-keyspace.ts";
+import { VacatedPlaces } from "../limits/vacated-places.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { lockDeadlineOf } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
@@ -54,7 +56,8 @@ interface QueuedWrite extends WaitingWrite {
   readonly stamp: SessionStamp;
   readonly bytes: number;
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
-  readonly arrival: number;
+  arrival: number;
+  hasLackedRoom: boolean;
   missedRuns: number;
   /**
    * Whether the write may run even while writes are throttled, or `undefined` if that is not computed yet.
@@ -118,6 +121,7 @@ export class WriteQueue {
   #locked: WaitingWrites<QueuedWrite> | undefined;
   readonly #parked: ParkedWrites<QueuedWrite>;
   #arrivals = 0;
+  readonly #vacated = new VacatedPlaces();
   readonly #expiry: PrefetchingWork;
   readonly #eviction: Eviction | undefined;
   /** The term in which this node leads, or `undefined` if it does not lead. `#followTerm` updates it. */
@@ -240,6 +244,7 @@ export class WriteQueue {
       bytes,
       isExempt: isCrossGroup,
       arrival: request.kind === "openSession" ? 0 : ++this.#arrivals,
+      hasLackedRoom: false,
       missedRuns: 0,
       isUrgent: undefined,
     };
@@ -434,7 +439,10 @@ export class WriteQueue {
     const renewed: QueuedWrite[] = [];
     for (const write of writes)
       if (mayKeepWaiting(write.sink, write.requestId)) renewed.push({ ...write, startedMs: nowMs });
-      else write.sink.reply(write.requestId, STILL_EVICTING);
+      else {
+        this.#vacated.add(limited.part.keyspace, write.arrival);
+        write.sink.reply(write.requestId, STILL_EVICTING);
+      }
     this.#unpark(renewed);
   }
 
@@ -498,7 +506,7 @@ export class WriteQueue {
     const { home, request, stamp, missedRuns } = write;
     const { work } = this.#deps.budget;
     const startCpuMs = work.measuredCpuMs;
-    let wait = this.#parked.waitBefore(write) ?? this.#deps.executor!.lackingRoomFor(request)?.waitForRoom();
+    let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write);
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
     else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
@@ -516,6 +524,17 @@ export class WriteQueue {
       // response `LOCKED` until the current log entry is built.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
+  }
+
+  /** Returns `undefined` if the write's keyspace has room. No earlier write of its keys may be parked. */
+  #waitForRoom(write: QueuedWrite): Wait | undefined {
+    const limited = this.#deps.executor!.lackingRoomFor(write.request);
+    if (limited === undefined) return undefined;
+    // At an earlier place, the write could overtake a write of its key that waits for a lock.
+    if (!write.hasLackedRoom && this.waitingForLocks === 0)
+      write.arrival = this.#vacated.take(limited.part.keyspace) ?? write.arrival;
+    write.hasLackedRoom = true;
+    return limited.waitForRoom();
   }
 
   #unpark(writes: readonly QueuedWrite[]): void {

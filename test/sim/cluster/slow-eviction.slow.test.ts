@@ -57,9 +57,15 @@ async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
 
   /**
    * Sends one command on each connection, which closes after `timeoutMs` without a reply. A leader meanwhile
-   * evicts a few keys every `pauseMs`.
+   * evicts a few keys every `pauseMs`. The connections send further commands until each has had a reply,
+   * up to `commandsMax` together.
    */
-  const write = async (commandOf: (writer: number) => Words, pauseMs: number, timeoutMs = LIMIT_MS) => {
+  const write = async (
+    commandOf: (writer: number) => Words,
+    pauseMs: number,
+    timeoutMs = LIMIT_MS,
+    commandsMax = WRITERS,
+  ) => {
     const { next } = Eviction.prototype;
     const startedMs = clock.nowMs();
     let nextMs = startedMs + pauseMs;
@@ -69,9 +75,15 @@ async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
       if (choice !== undefined) nextMs = clock.nowMs() + pauseMs;
       return choice;
     });
-    const replies = await run(
-      Promise.all(clients.map((client, i) => client.send([commandOf(i)], timeoutMs))),
-    );
+    const served = new Set<RedisConnection>();
+    let sent = 0;
+    const send = async (client: RedisConnection) => {
+      const replies = [...(await client.send([commandOf(sent++)], timeoutMs))];
+      while (served.add(client).size < clients.length && sent < commandsMax)
+        replies.push(...(await client.send([commandOf(sent++)], timeoutMs)));
+      return replies;
+    };
+    const replies = await run(Promise.all(clients.map(send)));
     const durationMs = clock.nowMs() - startedMs;
     if (clients.some(({ isOpen }) => !isOpen)) await pass(REQUEST_TIMEOUT_MS);
     return { replies: replies.flat(), durationMs };
@@ -87,7 +99,7 @@ async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
 const WRITES: readonly [string, number, (key: string) => Words, string][] = [
   ["a request of the binary protocol", 1, (key) => ["SET", key, VALUE, "NX"], "OK"],
   ["a step", 1, (key) => ["RPUSH", key, VALUE], "1"],
-  ["a step across groups", 2, (key) => ["MSETNX", key, VALUE, keyIn(3, key.at(-1)!), "v"], "1"],
+  ["a step across groups", 2, (key) => ["MSETNX", key, VALUE, keyIn(3, key.slice(-3)), "v"], "1"],
 ];
 
 describe.each([1, 3])("on %d nodes", (count) => {
@@ -108,6 +120,13 @@ describe.each([1, 3])("on %d nodes", (count) => {
     // Eviction is fast again, so the writes that still waited would all run now.
     expect(await countKeys(keys)).toBeLessThan(WRITERS);
   });
+});
+
+test.each(WRITES)("%s keeps its turn while other clients keep writing", async (_, groups, of) => {
+  const { write } = await startFull(groups);
+  const { replies } = await write((n) => of(keyIn(0, `large${n}`)), 700, LIMIT_MS, 4 * WRITERS);
+  // Before the last client is served, the others get one more turn each. In one group some get two.
+  expect(replies.length).toBeLessThan((groups === 1 ? 4 : 3) * WRITERS);
 });
 
 test.each(WRITES)("%s fails after its timeout if no key is evicted", async (_, groups, of) => {
