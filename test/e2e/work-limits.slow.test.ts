@@ -15,12 +15,13 @@ const TEST_MS = 120_000;
 const TOO_LONG = /^-ERR the command ran for more than 90\d ms of CPU time/;
 const times = (count: number, ...words: string[]): string[] => Array(count).fill(words).flat();
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
-const SORTED_SET = ["ZADD", "z", ...numbers(4000).flatMap((n) => [n, n])];
+const SORTED_SET = numbers(10).map((i) => ["ZADD", "z", ...numbers(10_000).flatMap((n) => [n, `${i}:${n}`])]);
 const STREAM = [
   ["XADD", "x", "1-1", "f", "v".repeat(8_000_000)],
   ["XGROUP", "CREATE", "x", "g", "0"],
 ];
-const UNION = ["ZUNIONSTORE", "d", "5000", ...times(5000, "z")];
+/** 500 million comparisons, and no result that could reach a limit of its size first. */
+const DIFFERENCE = ["ZDIFFSTORE", "d", "5000", ...times(5000, "z")];
 
 describe("three nodes", () => {
   // On a busy machine, two seconds of CPU time may outlast the default timeout.
@@ -92,7 +93,7 @@ describe("three nodes", () => {
       ["PFCOUNT", ...times(100_000, "p")],
       /^:\d+$|^-ERR the command ran/,
     ],
-    ["ZUNIONSTORE", [SORTED_SET], UNION, TOO_LONG],
+    ["ZDIFFSTORE", SORTED_SET, DIFFERENCE, TOO_LONG],
   ])(
     "%s through a follower stalls no node, and takes bounded memory",
     async (_name, commands, words, expected) => {
@@ -133,15 +134,17 @@ describe("three nodes", () => {
   test(
     "a refused transaction or script changes nothing, and its node keeps its leadership and its peers",
     async () => {
-      const [follower] = await setUp([SORTED_SET]);
+      const [follower] = await setUp(SORTED_SET);
       using client = await RespClient.connect(follower!.port);
       const before = await terms();
       const warnings = () =>
         cluster().nodes.flatMap(({ lines }) => lines.filter((line) => /is down|lost the conn/.test(line)));
       const warnedBefore = warnings();
-      expect((await client.pipeline([["MULTI"], ["SET", "a", "1"], UNION, ["EXEC"]]))[3]).toMatch(TOO_LONG);
+      expect((await client.pipeline([["MULTI"], ["SET", "a", "1"], DIFFERENCE, ["EXEC"]]))[3]).toMatch(
+        TOO_LONG,
+      );
       const script = "redis.call('set', 'a', 1) redis.pcall(unpack(ARGV)) return 1";
-      expect(await client.call("EVAL", script, "0", ...UNION)).toStartWith(
+      expect(await client.call("EVAL", script, "0", ...DIFFERENCE)).toStartWith(
         "-ERR the script ran for more than 2000 ms",
       );
       expect([await client.call("EXISTS", "a", "d"), await terms()]).toEqual([":0", before]);
