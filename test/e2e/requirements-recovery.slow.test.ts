@@ -55,7 +55,13 @@ test("recorded requirements survive replace and recover", async () => {
     await cluster.node("n3").kill();
     await add("n4", "n1");
     await run("n1", "replace", "n3", "n4");
-    await cluster.untilCaughtUp(cluster.node("n4"), STEP_MS_MAX);
+    // A learner may apply entries before it has stored them, so only a voter is sure to keep its replica.
+    await eventually("n4 votes in every group", STEP_MS_MAX, async () => {
+      const { address } = cluster.node("n4");
+      const { shards } = await (await asAdmin("n4")).status({ scope: "node", address });
+      expect(shards.map(({ voters }) => voters.join())).toEqual(Array(3).fill("n1,n2,n4"));
+      return true;
+    });
     await expectFlagsOverridden("n4");
 
     await Promise.all(["n1", "n2"].map((id) => cluster.node(id).kill()));

@@ -103,10 +103,16 @@ async function statesAtRestart(node: NodeProcess, newDatabase: number): Promise<
 async function prepare(cluster: TestCluster): Promise<States> {
   using admin = await RespClient.connect(cluster.nodes[0]!.port);
   expect(await admin.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all")).toBe("+OK");
-  // The first SELECT of a database is a write to the system group, which may time out on a busy machine. That
-  // rightly closes the connection.
+  return healthyStates(cluster.nodes[0]!, 2);
+}
+
+/**
+ * The first SELECT of a database is a write to the system group, which may time out on a busy machine, or
+ * fail during an election. That rightly closes the connection.
+ */
+function healthyStates(node: NodeProcess, newDatabase: number): Promise<States> {
   return eventually("a healthy node closes only the connection that quits", 30_000, async () => {
-    const healthy = await statesOn(cluster.nodes[0]!, 2);
+    const healthy = await statesOn(node, newDatabase);
     expect(LINES.filter((line) => healthy[line] === undefined)).toEqual(["quit"]);
     return healthy;
   });
@@ -205,7 +211,7 @@ test("a new cluster that waits for its majority", async () => {
       Promise.all(cluster.others(node).map((other) => other.start())),
     );
     await cluster.untilServing();
-    expectSameOrClosed(starting, await statesOn(node, 3));
+    expectSameOrClosed(starting, await healthyStates(node, 3));
   } finally {
     await cluster.close();
   }
