@@ -63,6 +63,8 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
       );
       expect(released[list].length).toBeGreaterThan(30);
       using client = await RespClient.connect((await startServer()).port);
+      // The cases expect an empty slow log, but on a busy machine SLOWLOG RESET itself may be slow.
+      await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
       for (const [command, reply] of released[list]) {
         if ((featureLevel === 1 && ADDED.has(command)) || CHANGED_BY_REDIS_74.test(command)) continue;
         client.raw.write(`${command}\r\n`);

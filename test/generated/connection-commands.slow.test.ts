@@ -31,7 +31,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "client|reply": ["ON"],
   "client|tracking": ["ON", "ON BCAST"],
   "client|caching": ["YES"],
-  subscribe: ["channel", "__keyspace@0__:k"],
+  // The probe of WATCH writes `k`, whose event could arrive in place of a reply.
+  subscribe: ["channel", "__keyspace@0__:unwritten"],
   psubscribe: ["pattern*"],
   ssubscribe: ["channel"],
 };

@@ -411,9 +411,12 @@ export const REDIS_CASES: readonly TextCase[] = [
   ["slowlog", arity("slowlog")],
   ["slowlog get x", `${ERR}count should be greater than or equal to -1\r\n`],
   ["slowlog get -2", `${ERR}count should be greater than or equal to -1\r\n`],
+  // On a busy machine, SLOWLOG RESET itself may be slow.
+  ["config set slowlog-log-slower-than -1", OK],
   ["slowlog reset", OK],
   ["slowlog len", ":0\r\n"],
   ["slowlog get", "*0\r\n"],
+  ["config set slowlog-log-slower-than 10000", OK],
   ["latency", arity("latency")],
   ["latency latest", "*0\r\n"],
   ["latency history command", "*0\r\n"],
