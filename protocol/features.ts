@@ -162,6 +162,8 @@ export const LEVELS = [
       "returnedWrites",
       /** A full group tells the coordinator how much it accepts from steps that free more in other groups. */
       "overdrafts",
+      /** A keyspace may have the option `redeliver`. A blocking pop in such a keyspace stores a receipt. */
+      "receipts",
     ],
   },
 ] as const satisfies readonly {

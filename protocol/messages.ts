@@ -57,6 +57,7 @@ export type {
   LimitKeyspace,
   ListKeyspaces,
   RepairRequest,
+  SetRedelivery,
 } from "./client/keyspace-requests.ts";
 export type { Keyspace, KeyspaceMode, QuorumSettings } from "./client/keyspaces.ts";
 export type {

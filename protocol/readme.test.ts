@@ -199,6 +199,12 @@ const requests: Record<string, ClientRequest> = {
     whenFull: "evict",
     forwarded: false,
   },
+  "setRedelivery: keyspace 3 redelivers": {
+    kind: "setRedelivery",
+    id: keyspaceId(3),
+    isOn: true,
+    forwarded: false,
+  },
   "changeKeyspace 3: reads ask one replica": {
     kind: "changeKeyspace",
     id: keyspaceId(3),

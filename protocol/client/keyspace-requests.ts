@@ -6,7 +6,13 @@ import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-re
 import { CONFLICTS, KEYSPACE_MODES, type KeyspaceMode, type QuorumSettings, WHEN_FULL } from "./keyspaces.ts";
 import { decodeQuorumLevel, encodeQuorumLevel } from "./request-fields.ts";
 
-export type KeyspaceRequest = CreateKeyspace | ChangeKeyspace | LimitKeyspace | DropKeyspace | ListKeyspaces;
+export type KeyspaceRequest =
+  | CreateKeyspace
+  | ChangeKeyspace
+  | LimitKeyspace
+  | SetRedelivery
+  | DropKeyspace
+  | ListKeyspaces;
 
 /** The answer is the keyspace's id. */
 export interface CreateKeyspace {
@@ -114,6 +120,18 @@ const limitKeyspace = adminRequest({
   describe: () => "change of a size limit",
 });
 
+/** Turns redelivery on or off. Without `id`, it is the default keyspace. The answer is `true`. */
+export interface SetRedelivery extends RequestOf<typeof setRedelivery> {}
+const setRedelivery = adminRequest({
+  type: 47,
+  changesCluster: () => true,
+  feature: "receipts",
+  target: "keyspaces",
+  needsShards: true,
+  body: arrayBody("setRedelivery", { id: orNil(KEYSPACE), isOn: BOOL, forwarded: BOOL }),
+  describe: () => "change of redelivery",
+});
+
 /**
  * Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are
  * deleted later.
@@ -160,6 +178,7 @@ export const KEYSPACE_REQUESTS = {
   createKeyspace,
   changeKeyspace,
   limitKeyspace,
+  setRedelivery,
   dropKeyspace,
   listKeyspaces,
   repair,

@@ -52,6 +52,9 @@ export const WHEN_FULL = ["refuse", "evict", "evict-expiring"] as const;
 export const NO_LEADERLESS_LIMIT =
   "a leaderless keyspace cannot have a size limit: its replicas may differ, and no leader could count or evict its keys";
 
+export const NO_LEADERLESS_REDELIVERY =
+  "a leaderless keyspace has no lists or sorted sets, so it has nothing to redeliver; keep queues in a keyspace of the mode raft";
+
 /** The size limit of a keyspace of the mode `raft`. */
 export interface SizeLimit extends RecordOf<typeof sizeLimit> {}
 const sizeLimit = {
@@ -82,5 +85,7 @@ const keyspace = {
    */
   colocated: optional<boolean | undefined>(boolean),
   limit: optional<SizeLimit | undefined>(sizeLimitSchema),
+  /** If the reply to a blocking pop does not reach the client's socket, the elements return to their key. */
+  redeliver: optional<boolean | undefined>(boolean),
 };
 export const keyspacesSchema = list(record<Keyspace>(keyspace));

@@ -67,6 +67,7 @@ const REFUSED_DURING_RESTORE: ReadonlySet<AdministrationRequest["kind"]> = new S
   "createKeyspace",
   "changeKeyspace",
   "limitKeyspace",
+  "setRedelivery",
   "dropKeyspace",
   "splitGroup",
 ]);

@@ -3,7 +3,11 @@
  * (`replica/state/keyspaces.ts`), and every node hears of it with a delay.
  */
 
-import { NO_LEADERLESS_LIMIT, type SizeLimits } from "../../protocol/client/keyspaces.ts";
+import {
+  NO_LEADERLESS_LIMIT,
+  NO_LEADERLESS_REDELIVERY,
+  type SizeLimits,
+} from "../../protocol/client/keyspaces.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import type {
@@ -15,6 +19,7 @@ import type {
   LimitKeyspace,
   ListKeyspaces,
   QuorumSettings,
+  SetRedelivery,
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
@@ -34,6 +39,7 @@ const SUPERSEDED = errorResponse(
 );
 
 const LEADERLESS_LIMIT = errorResponse("BAD_REQUEST", NO_LEADERLESS_LIMIT);
+const LEADERLESS_REDELIVERY = errorResponse("BAD_REQUEST", NO_LEADERLESS_REDELIVERY);
 
 export interface KeyspacesDependencies {
   readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
@@ -51,6 +57,7 @@ export class Keyspaces {
   #leaderless: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
+  #redelivering: ReadonlySet<KeyspaceId> = new Set();
 
   constructor(deps: KeyspacesDependencies) {
     this.#deps = deps;
@@ -90,6 +97,7 @@ export class Keyspaces {
       all.flatMap(({ id, limit }) => (limit === undefined ? [] : [[id, limit] as const])),
     );
     if (!Bun.deepEquals(limits, this.#limits)) this.#limits = limits;
+    this.#redelivering = new Set(metadata.live.flatMap(({ id, redeliver }) => (redeliver ? [id] : [])));
     if (before.size + this.#leaderless.size > 0) {
       this.#deps.onLeaderlessChange(new Set(this.#leaderless.keys()), metadata.next);
     }
@@ -98,6 +106,11 @@ export class Keyspaces {
   /** Returns `undefined` unless the keyspace is leaderless. */
   quorumSettings(id: KeyspaceId): QuorumSettings | undefined {
     return this.#leaderless.get(id);
+  }
+
+  /** Whether a keyspace has the option `redeliver`. `undefined` is the default keyspace. */
+  redelivers(id: KeyspaceId | undefined): boolean {
+    return id === undefined ? this.#metadata.defaultRedeliver === true : this.#redelivering.has(id);
   }
 
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
@@ -133,6 +146,7 @@ export function keyspaceHandlers(keyspaces: Keyspaces): {
   readonly createKeyspace: SystemRequestHandler<CreateKeyspace>;
   readonly changeKeyspace: SystemRequestHandler<ChangeKeyspace>;
   readonly limitKeyspace: SystemRequestHandler<LimitKeyspace>;
+  readonly setRedelivery: SystemRequestHandler<SetRedelivery>;
   readonly dropKeyspace: SystemRequestHandler<DropKeyspace>;
   readonly listKeyspaces: SystemRequestHandler<ListKeyspaces>;
 } {
@@ -140,6 +154,7 @@ export function keyspaceHandlers(keyspaces: Keyspaces): {
     createKeyspace: { decide: (request) => create(keyspaces, request) },
     changeKeyspace: { decide: (request) => change(keyspaces, request) },
     limitKeyspace: { decide: (request) => setLimit(keyspaces, request) },
+    setRedelivery: { decide: (request) => setRedelivery(keyspaces, request) },
     dropKeyspace: { decide: (request) => drop(keyspaces, request) },
     listKeyspaces: {
       answerLocally: ({ consistency }) => (consistency === "stale" ? list(keyspaces) : undefined),
@@ -212,6 +227,15 @@ function setLimit(keyspaces: Keyspaces, { id, bytes, whenFull }: LimitKeyspace):
   } as const;
   const answer = (): ClientResponse | undefined =>
     Bun.deepEquals(keyspaces.limits.get(id), command.limit) ? { kind: "boolean", value: true } : undefined;
+  return fault() ?? answer() ?? { kind: "proposal", command, answer, fault: () => fault() ?? SUPERSEDED };
+}
+
+function setRedelivery(keyspaces: Keyspaces, { id, isOn }: SetRedelivery): ClientResponse | Proposal {
+  const fault = (): ErrorResponse | undefined => (id === undefined ? undefined : keyspaces.refusal(id));
+  if (id !== undefined && keyspaces.quorumSettings(id) !== undefined) return LEADERLESS_REDELIVERY;
+  const command = { kind: "setRedelivery", ...(id && { id }), isOn } as const;
+  const answer = (): ClientResponse | undefined =>
+    keyspaces.redelivers(id) === isOn ? { kind: "boolean", value: true } : undefined;
   return fault() ?? answer() ?? { kind: "proposal", command, answer, fault: () => fault() ?? SUPERSEDED };
 }
 

@@ -176,6 +176,7 @@ export class Services {
     });
     this.server = createServer({
       features: featuresAt(() => this.components?.membership.metadata.featureLevel.level ?? 1),
+      redelivers: (keyspace) => this.components?.keyspaces.redelivers(keyspace) === true,
       env,
       access: this.access,
       handler: this.access.forClients(handler),

@@ -121,6 +121,7 @@ class Node {
     this.server = createServer({
       work: workMeter(),
       isDiskCold: () => false,
+      redelivers: () => false,
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,

@@ -225,13 +225,14 @@ export class Router implements RequestHandler {
     const { access, administration, coordinator, forwarder, keyspaces } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // These three requests may name a keyspace by id, but permissions use names. So `authorize` denies them
+      // These requests may name a keyspace by id, but permissions use names. So `authorize` denies them
       // if this node does not know the id yet. Reply with the error for an unknown keyspace then, so that the
       // client retries.
       const hasId =
         request.kind === "dropKeyspace" ||
         request.kind === "changeKeyspace" ||
-        request.kind === "limitKeyspace";
+        request.kind === "limitKeyspace" ||
+        request.kind === "setRedelivery";
       const refusal = hasId && request.id !== undefined ? keyspaces.refusal(request.id) : undefined;
       sink.reply(requestId, refusal ?? denial);
       return;

@@ -91,6 +91,7 @@ export const REQUEST_RULES: {
   dropKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
   changeKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
   limitKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
+  setRedelivery: { command: "manage|keyspaces", manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
   repair: { command: "manage|replicas" },
   changeMember: { command: "manage|members" },
   join: { command: "manage|join" },

@@ -36,7 +36,7 @@ import type { RedisPreset } from "./redis/connection/redis-connection.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import { slowCommandsResponse } from "./redis/diagnostics/slow-commands.ts";
 import type { EventSource } from "./redis/pubsub/event-source.ts";
-import { RedisServer } from "./redis/redis.ts";
+import { RedisServer, type RedisServerDependencies } from "./redis/redis.ts";
 import type { SentinelOptions } from "./redis/sentinel/sentinel.ts";
 import { receiveInvalidations } from "./redis/tracking/invalidation-sender.ts";
 
@@ -82,6 +82,7 @@ export interface ServerParts {
   readonly handler: RequestHandler;
   readonly access: Access;
   readonly features: Features;
+  readonly redelivers: RedisServerDependencies["redelivers"];
   readonly peers: PeerAcceptor;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;

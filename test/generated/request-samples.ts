@@ -151,6 +151,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     limitKeyspace: [
       { request: { id: keyspace, bytes: 0, whenFull: "refuse", forwarded }, command: "manage|keyspaces" },
     ],
+    setRedelivery: [{ request: { id: keyspace, isOn: false, forwarded }, command: "manage|keyspaces" }],
     dropKeyspace: [{ request: { id: managed.id, forwarded }, command: "manage|keyspaces" }],
     repair: [{ request: { shard, sinceMs: undefined }, command: "manage|replicas" }],
     changeMember: [

@@ -25,6 +25,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeFunctions: true,
   changeKeyspace: true,
   limitKeyspace: true,
+  setRedelivery: true,
   changeMember: true,
   changeReplica: true,
   splitGroup: true,
@@ -160,7 +161,7 @@ export class AuditLog implements Audit {
     delete details.token;
     if (request.kind === "changeKeyspace" || request.kind === "dropKeyspace") {
       details.name = this.#deps.nameOf(request.id);
-    } else if (request.kind === "limitKeyspace")
+    } else if (request.kind === "limitKeyspace" || request.kind === "setRedelivery")
       details.name = request.id === undefined ? DEFAULT_KEYSPACE : this.#deps.nameOf(request.id);
     return details;
   }

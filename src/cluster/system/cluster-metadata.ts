@@ -272,6 +272,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
         : faultOfKeyspace(metadata.keyspaces, command.name);
     case "changeKeyspace":
     case "limitKeyspace":
+    case "setRedelivery":
     case "dropKeyspace":
       return metadata.restore?.isRunning ? RESTORING.message : undefined;
     case "noteRecovery":

@@ -74,6 +74,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   notePrograms: "programs",
   changeKeyspace: "leaderless",
   limitKeyspace: "sizeLimits",
+  setRedelivery: "receipts",
   changeUser: "users",
   addToken: "users",
   requestSplit: "groups",

@@ -183,6 +183,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "createKeyspace":
     case "changeKeyspace":
     case "limitKeyspace":
+    case "setRedelivery":
     case "dropKeyspace": {
       const keyspaces = afterCommand(metadata.keyspaces, command);
       return keyspaces === metadata.keyspaces ? metadata : { ...metadata, keyspaces };

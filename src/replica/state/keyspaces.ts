@@ -42,6 +42,7 @@ export interface KeyspaceMetadata {
   /** The existing keyspaces by id, without `default`. */
   readonly live: readonly KeyspaceFact[];
   readonly defaultLimit?: SizeLimit | undefined;
+  readonly defaultRedeliver?: boolean | undefined;
 }
 
 export type KeyspaceCommand =
@@ -62,6 +63,8 @@ export type KeyspaceCommand =
       readonly id?: KeyspaceId | undefined;
       readonly limit?: SizeLimit | undefined;
     }
+  /** No effect if the keyspace does not exist, or is leaderless. Without `id`, it is the default keyspace. */
+  | { readonly kind: "setRedelivery"; readonly id?: KeyspaceId | undefined; readonly isOn: boolean }
   /** No effect if the keyspace does not exist, or is not leaderless. */
   | {
       readonly kind: "changeKeyspace";
@@ -86,10 +89,12 @@ export const keyspaceMetadataSchema: Schema<KeyspaceMetadata> = record<KeyspaceM
       quorum: optional(quorumSettingsSchema),
       colocated: optional(boolean),
       limit: optional(sizeLimitSchema),
+      redeliver: optional(boolean),
       token: count,
     }),
   ),
   defaultLimit: optional(sizeLimitSchema),
+  defaultRedeliver: optional(boolean),
 });
 
 /** Why a keyspace with this name can't be created, or `undefined`. */
@@ -134,6 +139,16 @@ export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceComman
     if (at < 0) return metadata;
     const { limit: __, ...fact } = live[at]!;
     return { ...metadata, version: version + 1, live: live.with(at, { ...fact, ...(limit && { limit }) }) };
+  }
+  if (command.kind === "setRedelivery") {
+    const { id, isOn } = command;
+    const { defaultRedeliver: _, ...others } = metadata;
+    if (id === undefined) return { ...others, version: version + 1, ...(isOn && { defaultRedeliver: true }) };
+    const at = live.findIndex((keyspace) => keyspace.id === id && keyspace.mode === "raft");
+    if (at < 0) return metadata;
+    const { redeliver: __, ...fact } = live[at]!;
+    const changed = live.with(at, { ...fact, ...(isOn && { redeliver: true }) });
+    return { ...metadata, version: version + 1, live: changed };
   }
   const left = live.filter(({ id }) => id !== command.id);
   return left.length === live.length

@@ -3,6 +3,7 @@
 import type { FunctionLibrary } from "../../../protocol/client/function-libraries.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { Work } from "../../data/work-meter.ts";
@@ -135,6 +136,8 @@ export interface ServerContext {
   readonly random: Random;
   readonly access: Access;
   readonly features: Features;
+  /** Whether a keyspace has the option `redeliver` now. `undefined` is the default keyspace. */
+  readonly redelivers: (keyspace: KeyspaceId | undefined) => boolean;
   readonly handler: RequestHandler;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;

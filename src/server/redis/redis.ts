@@ -54,6 +54,7 @@ export interface RedisServerDependencies {
   readonly handler: RequestHandler;
   readonly access: Access;
   readonly features: Features;
+  readonly redelivers: RedisConnectionServer["redelivers"];
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
@@ -79,6 +80,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly handler: RequestHandler;
   readonly access: Access;
   readonly features: Features;
+  readonly redelivers: RedisConnectionServer["redelivers"];
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly cluster: ClusterMap;
@@ -132,6 +134,7 @@ export class RedisServer implements RedisConnectionServer {
     this.handler = this.guard.handler;
     this.access = deps.access;
     this.features = deps.features;
+    this.redelivers = deps.redelivers;
     this.info = deps.info;
     this.limits = deps.limits;
     this.cluster = new ClusterMap(deps.info.node, deps.handler, deps.env.clock);

@@ -344,6 +344,12 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     whenFull: fc.constantFrom("refuse" as const, "evict" as const, "evict-expiring" as const),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("setRedelivery" as const),
+    id: keyspace,
+    isOn: fc.boolean(),
+    forwarded: fc.boolean(),
+  }),
   fc.record({ kind: fc.constant("repair" as const), shard, sinceMs: optional(wholeNumber) }),
   fc.record({ kind: fc.constant("listKeyspaces" as const), consistency, forwarded: fc.boolean() }),
   fc.record({ kind: fc.constant("authenticate" as const), user: fc.string(), password: key }),
