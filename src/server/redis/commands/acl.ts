@@ -9,7 +9,13 @@ import type { LoggedDenial } from "../../../net/access.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../../../redis/arguments.ts";
 import { CATEGORIES, type Command, commandIn } from "../../../redis/command.ts";
-import { CommandError, errorText, NOT_AN_INTEGER, wrongArity } from "../../../redis/errors.ts";
+import {
+  CommandError,
+  errorText,
+  NOT_AN_INTEGER,
+  partialWriteText,
+  wrongArity,
+} from "../../../redis/errors.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
@@ -214,7 +220,8 @@ function deleteUsers(
     return;
   }
   change(context, name, undefined, (response) => {
-    if (response.kind !== "boolean") context.error(position, errorText(response));
+    if (response.kind !== "boolean")
+      context.error(position, deleted > 0 ? partialWriteText(response) : errorText(response));
     else {
       const count = deleted + (response.value ? 1 : 0);
       context.server.clock.endOfTurn(() => deleteUsers(context, position, others, count));
