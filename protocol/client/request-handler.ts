@@ -19,6 +19,11 @@ export interface ReplySink {
    * responses, but expects its writes to be applied.
    */
   withdraws?(requestId: number, isDelayed: boolean): boolean;
+  /**
+   * Asked before a write with an unknown outcome fails with TIMEOUT. `true`: its client prefers to wait for
+   * the outcome, so the node keeps trying to learn it.
+   */
+  isPatient?(requestId: number): boolean;
 }
 
 /**

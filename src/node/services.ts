@@ -184,6 +184,7 @@ export class Services {
       info,
       redirect: config.redirect ?? "forward",
       resetFunctionVariables: config.resetFunctionVariables,
+      outage: { mode: config.redisOutage ?? "errors", blockingMs: timingOptions.blockingOutageMs },
       sentinel: {
         names: config.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
         isUp: this.peerEvents.isUp,

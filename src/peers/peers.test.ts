@@ -122,6 +122,7 @@ class Node {
       work: workMeter(),
       isDiskCold: () => false,
       redelivers: () => false,
+      outage: { mode: "errors", blockingMs: 0 },
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,

@@ -54,7 +54,10 @@ function setUp(
   const sent: Sent[] = [];
   const answers: [number, ClientResponse][] = [];
   let answered: (id: number) => void = () => {};
+  /** The ids of the requests whose clients wait for an unknown outcome. */
+  const patient = new Set<number>();
   const client: ReplySink = {
+    isPatient: (id) => patient.has(id),
     reply: (id, response) => {
       answers.push([id, response]);
       answered(id);
@@ -105,6 +108,7 @@ function setUp(
     sent,
     answers,
     silent,
+    patient,
     layout,
     forwarder,
     execute: (id: number, consistency: Consistency, routing: Routing) =>
@@ -708,4 +712,60 @@ test.each([
   wait(20);
   wait(20);
   expect([sent.length, answers.length]).toEqual([attempts, 2 - attempts]);
+});
+
+/** Write 1 is patient, and has been resent after its first attempt timed out. */
+function setUpPatientWrite() {
+  const setup = setUp({ hasSessions: true });
+  const { sent, patient, put, elect, wait } = setup;
+  patient.add(1);
+  elect("n2");
+  put(1, "queue");
+  answer(sent[0]!, { kind: "integer", value: 7n });
+  wait(5000);
+  answer(sent[1]!, errorResponse("TIMEOUT", "no majority confirmed this write in time"));
+  wait(20);
+  return setup;
+}
+
+test("a patient write keeps its sequence number through an outage, while other requests expire", () => {
+  const { sent, answers, put, elect, wait } = setUpPatientWrite();
+  elect("");
+  put(2, "other");
+  wait(20);
+  put(3, "other");
+  // The queue is full now.
+  answer(sent[2]!, errorResponse("UNAVAILABLE", "no leader"));
+  wait(5000);
+  expect(answers.map(([id]) => id)).toEqual([2, 3]);
+  elect("n3");
+  wait(20);
+  expect(sent.slice(1).map(({ stamp }) => stamp.sequence)).toEqual([1, 1, 1]);
+  answer(sent[3]!, { kind: "boolean", value: true });
+  expect(answers.at(-1)).toEqual([1, { kind: "boolean", value: true }]);
+});
+
+test("a write times out when its client stops being patient", () => {
+  const { sent, answers, patient, elect, wait } = setUpPatientWrite();
+  elect("");
+  answer(sent[2]!, errorResponse("UNAVAILABLE", "no leader"));
+  wait(5000);
+  expect(answers).toEqual([]);
+  patient.clear();
+  wait(20);
+  expect(answers).toMatchObject([[1, { error: "TIMEOUT" }]]);
+});
+
+test("a patient write outwaits a lock, but not until it stalls the other writes of its session", () => {
+  const { sent, answers, put } = setUpPatientWrite();
+  const locked = errorResponse("BLOCKED", "a key is locked");
+  answer(sent[2]!, locked);
+  expect(answers).toEqual([]);
+  expect(sent[3]!.stamp.sequence).toBe(1);
+  for (let i = 0; i < SESSION_WINDOW_MAX / 2; i++) {
+    put(2, "other");
+    answer(sent.at(-1)!, { kind: "boolean", value: true });
+  }
+  answer(sent[3]!, locked);
+  expect(answers.at(-1)).toMatchObject([1, { error: "TIMEOUT" }]);
 });

@@ -61,6 +61,9 @@ const DELAYED_MS = 100;
  * transfer. A retry would then apply A after B. So if both may write the same key, the queue fails A, unless
  * the sender of A orders its own writes.
  *
+ * A request fails after `waitMs` without a leader. The exception is a patient write, such as a BLPOP that may
+ * have taken an element: the queue resends it until a leader tells its outcome, or its sender stops waiting.
+ *
  * When the group splits, the queue waits for the requests in flight, and is then replaced by one queue for
  * each new group.
  */
@@ -307,7 +310,7 @@ export class ForwardingQueue {
       this.#allowForElection(pending);
       const isExpired =
         pending !== this.#opening.get(pending.shard) && clock.nowMs() >= pending.startedMs + limits.waitMs;
-      if (isExpired || this.#mayHaveDeposed(pending)) this.#finish(pending, response);
+      if ((isExpired && !pending.isPatient) || this.#mayHaveDeposed(pending)) this.#finish(pending, response);
       else this.#requeue(pending);
       if (this.#mayResume || this.#hasSplit) this.#scheduleSend();
       return;
@@ -320,9 +323,20 @@ export class ForwardingQueue {
     // If the sender does not order its writes, a later write of the same key could overtake the next attempt.
     const waitsForRoom = response.kind === "error" && response.message === STILL_EVICTING.message;
     if (waitsForRoom && pending.sink.ordersWrites === true) this.#restart(pending);
+    else if (this.#outwaitsBlock(pending, response)) this.#restart(pending);
     else this.#finish(pending, response);
     // A session limits its unanswered writes, so this response may allow a waiting write to be sent.
     if (this.#waiting.length > 0) this.#scheduleSend();
+  }
+
+  /**
+   * Whether to resend a patient write that has failed with BLOCKED, for example because the coordinator waits
+   * for another group. Other writes succeed meanwhile, and would stall once this write's sequence number has
+   * used up the window of the session. So the write gives up before that.
+   */
+  #outwaitsBlock(pending: PendingRequest, response: ClientResponse): boolean {
+    if (response.kind !== "error" || response.error !== "BLOCKED") return false;
+    return pending.isPatient && pending.isRepeatable && !this.#deps.sessionOf(pending.shard).isCrowded;
   }
 
   /**
@@ -409,7 +423,8 @@ export class ForwardingQueue {
   #wait(pending: PendingRequest): void {
     const waiting = this.#waiting;
     this.#failsFast &&= this.#isCutOff;
-    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards)) {
+    const isFull = waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards);
+    if ((this.#failsFast || isFull) && !pending.isPatient) {
       this.#giveUp(pending);
       return;
     }
@@ -438,9 +453,16 @@ export class ForwardingQueue {
     // last forever, because the requests in flight have their own timeout.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
-    while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {
-      this.#failsFast = this.#isCutOff;
-      this.#giveUp(this.#waiting.shift()!);
+    for (let index = 0; index < this.#waiting.length; ) {
+      const pending = this.#waiting[index]!;
+      if (pending.isPatient) index++;
+      else if (pending.startedMs > startedBeforeMs) return;
+      else {
+        this.#failsFast = this.#isCutOff;
+        if (index === 0) this.#waiting.shift();
+        else this.#waiting.splice(index, 1);
+        this.#giveUp(pending);
+      }
     }
   }
 

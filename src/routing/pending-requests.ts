@@ -62,6 +62,14 @@ export class PendingRequest {
   }
 
   /**
+   * Whether the request must not expire, because it may have been applied and its client still waits for the
+   * outcome. A request that was certainly not applied expires as usual, and its sender can repeat it.
+   */
+  get isPatient(): boolean {
+    return this.mayHaveHappened && this.sink.isPatient?.(this.requestId) === true;
+  }
+
+  /**
    * Whether the request may be sent again after an attempt with an unknown outcome. Reads are always safe to
    * repeat. A write is safe only if it has a session, either this node's or the client's.
    */

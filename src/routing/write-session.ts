@@ -21,6 +21,11 @@ export class WriteSession {
     return this.#id;
   }
 
+  /** Whether the oldest unanswered write holds back half of the window, and may soon stall other writes. */
+  get isCrowded(): boolean {
+    return this.#next - this.#acknowledgedBelow >= SESSION_WINDOW_MAX / 2;
+  }
+
   /**
    * Returns the stamp to send with a write. The stamp also tells the leader which stored responses it can
    * discard: those below `acknowledgedBelow`. That number is tracked only for the current session, so a retry

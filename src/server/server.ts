@@ -32,6 +32,7 @@ import type { NodeInfo } from "./node-info.ts";
 import { answerClientList } from "./redis/cluster/client-list.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode } from "./redis/cluster/other-nodes.ts";
+import type { OutageOptions } from "./redis/connection/outage-errors.ts";
 import type { RedisPreset } from "./redis/connection/redis-connection.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import { slowCommandsResponse } from "./redis/diagnostics/slow-commands.ts";
@@ -89,6 +90,7 @@ export interface ServerParts {
   /** Whether a command for another node's keys is forwarded (the default) or answered with a MOVED error. */
   readonly redirect?: RedirectMode;
   readonly resetFunctionVariables?: boolean | undefined;
+  readonly outage: OutageOptions;
   readonly sentinel: SentinelOptions;
   /**
    * Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones.

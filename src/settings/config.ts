@@ -53,6 +53,8 @@ export interface NodeConfig {
   readonly historyMib?: number | undefined;
   /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */
   readonly redirect?: "forward" | "moved";
+  /** How Redis clients learn of an outage, if that differs from the default, `errors`. */
+  readonly redisOutage?: "errors" | "reconnect" | undefined;
   /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
   readonly sentinelNames?: readonly string[] | undefined;
   /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */

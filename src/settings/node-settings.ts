@@ -139,6 +139,12 @@ export const NODE_SETTINGS = {
     default: "forward",
     parse: oneOf(["forward", "moved"]),
   }),
+  redisOutage: setting<"errors" | "reconnect">({
+    placeholder: "mode",
+    help: "in an outage, Redis clients get CLUSTERDOWN, TRYAGAIN or TIMEOUT (errors), or LOADING or a closed connection, after which most libraries send the command again (reconnect)",
+    default: "errors",
+    parse: oneOf(["errors", "reconnect"]),
+  }),
   sentinelNames: setting<readonly string[]>({
     placeholder: "list",
     help: "master names that SENTINEL MASTERS lists: name,name,... (default: mymaster)",

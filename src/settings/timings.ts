@@ -24,6 +24,10 @@ export const TIMING_SETTINGS = {
     ...milliseconds(5_000),
     help: "how long a request may wait inside a node",
   },
+  blockingOutageMs: {
+    ...milliseconds(15_000),
+    help: "how long a blocking Redis command such as BLPOP keeps waiting through an outage (0: no longer than other commands)",
+  },
   idleMs: {
     ...milliseconds(2_000),
     help: "a shard without requests for this long stops its heartbeats until the next request",
@@ -90,7 +94,8 @@ export function faultOfTimings(options: TimingOptions): string | undefined {
   const name = (key: keyof TimingOptions) => `--${flagOf(key)} (${options[key]})`;
   for (const key of KEYS) {
     const value = options[key];
-    if (key === "leaseDriftPercent" || (key === "transactionCpuMs" && value === 0)) continue;
+    const mayBeZero = key === "transactionCpuMs" || key === "blockingOutageMs";
+    if (key === "leaseDriftPercent" || (mayBeZero && value === 0)) continue;
     if (!Number.isInteger(value) || value < 1 || value > TIME_MS_MAX) {
       return `--${flagOf(key)} must be a whole number of milliseconds from 1 to ${TIME_MS_MAX}, found ${value}`;
     }

@@ -74,13 +74,14 @@ describe("flags", () => {
       ...["--id", "n1", "--tick-ms", "20", "--heartbeat-ms=40", "--election-timeout-ms", "200"],
       ...["--request-timeout-ms", "3000", "--idle-ms", "1000", "--lease-drift-percent", "5"],
       ...["--lost-after-ms", "9000", "--command-cpu-ms", "300", "--script-cpu-ms", "700"],
-      ...["--transaction-cpu-ms", "1500"],
+      ...["--transaction-cpu-ms", "1500", "--blocking-outage-ms", "0"],
     );
     expect(timings).toEqual({
       tickMs: 20,
       heartbeatMs: 40,
       electionTimeoutMs: 200,
       requestTimeoutMs: 3_000,
+      blockingOutageMs: 0,
       idleMs: 1_000,
       lostAfterMs: 9_000,
       commandCpuMs: 300,

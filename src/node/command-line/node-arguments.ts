@@ -159,6 +159,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     historyMs: settings.get("historyMs"),
     historyMib: settings.get("historyMib"),
     redirect: settings.getOrDefault("redirect"),
+    redisOutage: settings.get("redisOutage"),
     sentinelNames: settings.get("sentinelNames"),
     reportStandalone: settings.get("reportStandalone"),
     resetFunctionVariables: settings.get("resetFunctionVariables"),

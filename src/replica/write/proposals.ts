@@ -42,6 +42,8 @@ export class Proposal implements ResponseReceiver {
   readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];
+  /** All writes, except those that `failImpatient` has answered. */
+  #unanswered: readonly WaitingWrite[];
   #resolved = 0;
 
   constructor(
@@ -58,6 +60,7 @@ export class Proposal implements ResponseReceiver {
     this.term = term;
     this.startedMs = startedMs;
     this.#writes = writes;
+    this.#unanswered = writes;
   }
 
   get count(): number {
@@ -82,7 +85,7 @@ export class Proposal implements ResponseReceiver {
    * uncommitted entry.
    */
   respond(nowMs: number): void {
-    for (const { sink, requestId, startedMs, response } of this.#writes) {
+    for (const { sink, requestId, startedMs, response } of this.#unanswered) {
       if (response!.kind === "error") this.#stats.errors++;
       this.#stats.write(nowMs - startedMs);
       sink.reply(requestId, response!);
@@ -90,9 +93,28 @@ export class Proposal implements ResponseReceiver {
   }
 
   fail(response: ErrorResponse): void {
-    this.#stats.errors += this.count;
-    for (const { sink, requestId } of this.#writes) sink.reply(requestId, response);
+    this.#fail(this.#unanswered, response);
   }
+
+  /** Whether the client of a write prefers waiting to an unknown outcome; see `ReplySink.isPatient`. */
+  get hasPatientWrite(): boolean {
+    return this.#unanswered.some(isPatient);
+  }
+
+  failImpatient(response: ErrorResponse): void {
+    const failed = new Set(this.#unanswered.filter((write) => !isPatient(write)));
+    this.#unanswered = this.#unanswered.filter((write) => !failed.has(write));
+    this.#fail([...failed], response);
+  }
+
+  #fail(writes: readonly WaitingWrite[], response: ErrorResponse): void {
+    this.#stats.errors += writes.length;
+    for (const { sink, requestId } of writes) sink.reply(requestId, response);
+  }
+}
+
+function isPatient({ sink, requestId }: WaitingWrite): boolean {
+  return sink.isPatient?.(requestId) === true;
 }
 
 /** The proposals that are in the log but not applied yet, oldest first. */
@@ -142,11 +164,28 @@ export class ProposalQueue {
     }
   }
 
-  /** Fails the proposals that started before `startedBeforeMs`. Their entries may still be applied. */
+  /**
+   * Fails the proposals that started before `startedBeforeMs`. Their entries may still be applied. Patient
+   * writes keep waiting: in a group with one member, no forwarding queue can resend them to learn their
+   * outcome.
+   */
   expire(startedBeforeMs: number, response: ErrorResponse): void {
-    for (;;) {
-      const first = this.#queue[0];
-      if (first === undefined || first.startedMs >= startedBeforeMs) return;
+    for (let index = 0; index < this.#queue.length; ) {
+      const proposal = this.#queue[index]!;
+      if (proposal.startedMs >= startedBeforeMs) return;
+      if (proposal.hasPatientWrite) {
+        proposal.failImpatient(response);
+        index++;
+      } else {
+        this.#queue.splice(index, 1);
+        this.waiting -= proposal.count;
+        proposal.fail(response);
+      }
+    }
+  }
+
+  failAll(response: ErrorResponse): void {
+    for (let first = this.first; first !== undefined; first = this.first) {
       this.#shift();
       first.fail(response);
     }

@@ -454,7 +454,7 @@ export class WriteQueue {
 
   /** Fails all proposals, because this node will not learn their outcome soon. They may still be applied. */
   leadershipLost(): void {
-    this.#proposals.expire(Number.POSITIVE_INFINITY, LEADERSHIP_LOST);
+    this.#proposals.failAll(LEADERSHIP_LOST);
   }
 
   /**

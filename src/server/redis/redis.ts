@@ -32,6 +32,7 @@ import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { createRunner } from "./commands/create-runner.ts";
 import { ClientPause } from "./connection/client-pause.ts";
 import { CommandGuard } from "./connection/command-guard.ts";
+import type { OutageOptions } from "./connection/outage-errors.ts";
 import {
   RedisConnection,
   type RedisConnectionServer,
@@ -59,6 +60,7 @@ export interface RedisServerDependencies {
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
   readonly resetFunctionVariables?: boolean | undefined;
+  readonly outage: OutageOptions;
   readonly sentinel: SentinelOptions;
   readonly work: WorkMeter;
   readonly isDiskCold: () => boolean;
@@ -102,6 +104,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly pause: ClientPause;
   readonly keyCounts: KeyCounts;
   readonly redirect: RedirectMode;
+  readonly outage: OutageOptions;
   readonly commandRunner: CommandRunner;
   moved = 0;
   readonly scratch = new ByteWriter();
@@ -154,6 +157,7 @@ export class RedisServer implements RedisConnectionServer {
     this.subscriptions = new Subscriptions(work);
     this.sentinel = new Sentinel(this, deps.sentinel);
     this.redirect = deps.redirect ?? "forward";
+    this.outage = deps.outage;
     this.blocked = new BlockedClients(this.clock, this.cluster);
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);

@@ -26,7 +26,12 @@ export interface MemoryNode {
 }
 
 export interface MemoryNodeOptions
-  extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings" | "resetFunctionVariables">>,
+  extends Partial<
+      Pick<
+        NodeConfig,
+        "shards" | "groups" | "redirect" | "redisOutage" | "timings" | "resetFunctionVariables"
+      >
+    >,
     Pick<
       NodeOptions,
       "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets" | "pageCacheBytes"
@@ -53,6 +58,7 @@ export async function startMemoryNodes(
     shards,
     groups,
     redirect,
+    redisOutage: options.redisOutage,
     timings,
     resetFunctionVariables: options.resetFunctionVariables,
   } as const;

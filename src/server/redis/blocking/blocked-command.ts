@@ -4,11 +4,15 @@ import type { Clock, Timer } from "../../../env/env.ts";
 import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
 
 const SLOW_ATTEMPT_MS = 100;
+/** After an attempt has failed, the command is repeated this much later, or when a leader changes. */
+const RETRY_MS = 250;
 
 export interface BlockedCommandDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   readonly node: NodeId;
   readonly client: number;
+  /** How long the command keeps waiting while its attempts get no result. */
+  readonly outageMs: number;
   /** Changes whenever the leader of the command's keys may have lost its waiters. */
   leadership(): string;
   /** Sends the command again. */
@@ -21,6 +25,9 @@ export interface BlockedCommandDependencies {
  * A blocking command on the client's node, from its first attempt to its reply. Between attempts nothing is
  * in flight, so a timeout needs no message. The result of an attempt in flight is always awaited, because it
  * may have taken an element.
+ *
+ * The command outlasts an outage of `outageMs`. It reports its timeout only if an attempt has found nothing,
+ * because that reply tells the client that the keys were empty.
  */
 export class BlockedCommand {
   readonly #deps: BlockedCommandDependencies;
@@ -35,10 +42,13 @@ export class BlockedCommand {
   #timer: Timer | undefined;
   /** A wake-up has overtaken the result of the attempt in flight. */
   #isWoken = false;
+  /** When the first attempt since the last result was sent. */
+  #unansweredSinceMs: number | undefined;
 
   constructor(deps: BlockedCommandDependencies) {
     this.#deps = deps;
     this.#startedMs = deps.clock.nowMs();
+    this.#unansweredSinceMs = this.#startedMs;
   }
 
   /** Whether an attempt has found nothing. */
@@ -55,6 +65,12 @@ export class BlockedCommand {
     return this.#timer === undefined;
   }
 
+  /** Whether the command should keep waiting for a leader, instead of failing. */
+  get isPatient(): boolean {
+    const { clock, outageMs } = this.#deps;
+    return this.#unansweredSinceMs === undefined || clock.nowMs() - this.#unansweredSinceMs < outageMs;
+  }
+
   /** To be called for each attempt. */
   ticket(): Ticket {
     const { node, client, leadership } = this.#deps;
@@ -65,13 +81,16 @@ export class BlockedCommand {
 
   /** The attempt has found nothing. `reply` is borrowed. */
   blocked({ order, timeoutMs }: Blocked, reply: Uint8Array): void {
-    const { clock } = this.#deps;
     if (!this.hasBlocked && timeoutMs > 0) this.#deadlineMs = this.#startedMs + timeoutMs;
     this.#timeoutReply = new Uint8Array(reply);
     this.#order = order;
-    const leftMs = Math.max(0, this.#deadlineMs - clock.nowMs());
-    const delayMs = this.#isWoken ? 0 : Math.min(Math.ceil(leftMs), WAIT_RENEWAL_MS);
-    this.#timer = clock.timer(delayMs, () => this.#continue(delayMs >= leftMs));
+    this.#unansweredSinceMs = undefined;
+    this.#pause(WAIT_RENEWAL_MS);
+  }
+
+  /** The attempt has failed, and has certainly taken nothing. */
+  refused(): void {
+    this.#pause(RETRY_MS);
   }
 
   /** A key may be ready. */
@@ -96,10 +115,20 @@ export class BlockedCommand {
     this.#timer?.cancel();
   }
 
+  #pause(pauseMs: number): void {
+    const { clock } = this.#deps;
+    const leftMs = Math.max(0, this.#deadlineMs - clock.nowMs());
+    const delayMs = this.#isWoken ? 0 : Math.min(Math.ceil(leftMs), pauseMs);
+    this.#timer = clock.timer(delayMs, () => this.#continue(delayMs >= leftMs));
+  }
+
   #continue(hasTimedOut: boolean): void {
     this.#timer!.cancel();
     this.#timer = undefined;
     if (hasTimedOut) this.#deps.finish(this.#error ?? this.#timeoutReply!);
-    else this.#deps.repeat();
+    else {
+      this.#unansweredSinceMs ??= this.#deps.clock.nowMs();
+      this.#deps.repeat();
+    }
   }
 }

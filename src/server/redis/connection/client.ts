@@ -5,17 +5,21 @@ import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { ClientIdentity } from "../../client-identity.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";
+import type { OutageOptions } from "./outage-errors.ts";
 import type { ReplyQueueDependencies } from "./reply-queue.ts";
 
 export interface Client extends ConnectedClient {
   readonly server: ClientServer;
   readonly identity: ClientIdentity;
   readonly connection: BufferedConnection;
+  /** Whether the connection runs the command of an HTTP request, which reports outages by HTTP's rules. */
+  readonly isHttp: boolean;
 }
 
 export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies, "times"> {
   readonly log: Log;
   readonly guard: CommandGuard;
+  readonly outage: OutageOptions;
   /** Whether reads of this node have missed the page cache lately. */
   readonly isDiskCold: () => boolean;
   /**

@@ -43,6 +43,14 @@ import { StreamedReply } from "./streamed-reply.ts";
  */
 const NO_STEP: Arguments = [];
 const IGNORED: ReplySink = { reply() {} };
+/** The errors of an outage that promise that nothing was done. */
+const REFUSALS: ReadonlySet<ErrorName> = new Set([
+  "NOT_LEADER",
+  "UNAVAILABLE",
+  "SHUTTING_DOWN",
+  "BLOCKED",
+  "OVERLOADED",
+]);
 const OVERTAKEN_LATELY_MS = 60_000;
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
@@ -142,6 +150,11 @@ export class Dispatcher implements ReplySink {
     return true;
   }
 
+  /** A blocking command outlasts an outage, unless its client has left or the node is stopping. */
+  isPatient(position: number): boolean {
+    return this.#client.connection.isOpen && this.#replies.pendingAt(position)?.blocking?.isPatient === true;
+  }
+
   replied(pending: PendingCommand, error: string | undefined): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
@@ -192,6 +205,7 @@ export class Dispatcher implements ReplySink {
         return;
       }
       if (response.kind === "error" && this.#resend(pending, response.error)) return;
+      if (response.kind === "error" && this.#keepsWaiting(pending, response.error)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
       if (pending.pipeline === undefined) this.#writeResponse(pending, response);
       else if (value === undefined) this.#failPipeline(pending.pipeline, response);
@@ -428,13 +442,12 @@ export class Dispatcher implements ReplySink {
     for (let i = 0; i < replies.length; i++) {
       const { position, tracking } = pipeline[i]!;
       tracking?.executed(decoded.scriptKeys?.[i], decoded.record);
-      this.#replies.begin(position).raw(replies[i]!);
-      this.#replies.end(position);
+      this.#replies.relay(position, replies[i]!);
     }
   }
 
   #startBlocking(pending: PendingCommand): BlockedCommand {
-    const { id, server, database, connection } = this.#client;
+    const { id, server, database, connection, isHttp } = this.#client;
     const { cluster, clock, guard, times, shards } = server;
     const shardOf = (key: Uint8Array): number =>
       shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(key), shards);
@@ -449,6 +462,7 @@ export class Dispatcher implements ReplySink {
       clock,
       node: cluster.self,
       client: id,
+      outageMs: isHttp ? 0 : server.outage.blockingMs,
       leadership: () => {
         // This string identifies the current leaders of the command's groups. When the string changes, the
         // blocked command is sent again, because a new leader may not know that the client is waiting.
@@ -476,6 +490,19 @@ export class Dispatcher implements ReplySink {
     pending.tracking?.blocked();
     pending.blocking!.blocked(blocked, timeoutReply);
     if (!connection.isOpen) connection.queueFlush();
+  }
+
+  /**
+   * Lets a blocking command wait for its next attempt after an outage has failed this one. Returns `false` if
+   * the command must fail instead. A pop with an unknown outcome must not get a new attempt, which could take
+   * a second element; the forwarding queue has already resent it for as long as possible.
+   */
+  #keepsWaiting(pending: PendingCommand, error: ErrorName): boolean {
+    const tookNothing = REFUSALS.has(error) || (error === "TIMEOUT" && pending.isReadOnly);
+    if (!tookNothing || !this.isPatient(pending.position)) return false;
+    pending.tracking?.blocked();
+    pending.blocking!.refused();
+    return true;
   }
 
   #stream(pending: PendingCommand, first: CallResult): void {

@@ -72,6 +72,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly handshake = new SentinelHandshake();
   database: Keyspace | undefined = undefined;
   redirects: boolean;
+  isHttp = false;
   readsStale = false;
   isNoTouch = false;
   isSubscribed = false;
@@ -116,6 +117,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#replies = new ReplyQueue(this.connection, server, (pending, error) =>
       this.#dispatcher.replied(pending, error),
     );
+    this.#replies.outageMode = server.outage.mode;
     this.#admission = new Admission(this, this.#replies);
     this.#scheduler = new Scheduler(this, this.#replies);
     this.#readWindow = new ReadWindow(flushQueue.reads, clock);
@@ -128,6 +130,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.readsStale = readsStale;
     this.protocolVersion = 3;
     this.redirects = false;
+    this.isHttp = true;
+    this.#replies.outageMode = "errors";
   }
 
   // The members below are the interface that `BufferedConnection` uses.

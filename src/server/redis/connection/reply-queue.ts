@@ -2,10 +2,12 @@ import type { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { ReadRequest } from "../../../../protocol/messages.ts";
 import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { assert } from "../../../lib/assert.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
 import { DeferredReads } from "../../deferred-reads.ts";
 import type { LongReply } from "./list-reply.ts";
+import { CLOSE, type OutageMode, translateOutage } from "./outage-errors.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { POSITION_MASK } from "./reply-position.ts";
 
@@ -33,9 +35,12 @@ interface Entry {
   list: LongReply | undefined;
   /** Called right after this reply is written to the output, and before the next reply is. */
   onWritten: (() => void) | undefined;
+  /** Whether the connection closes in place of this reply. */
+  closes: boolean;
 }
 
 const NO_BYTES = new Uint8Array(0);
+const MINUS = 0x2d;
 
 /**
  * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command
@@ -45,6 +50,7 @@ const NO_BYTES = new Uint8Array(0);
 export class ReplyQueue {
   /** Writes to the connection's output. */
   readonly writer: RespWriter;
+  outageMode: OutageMode = "errors";
   readonly #connection: BufferedConnection;
   readonly #deps: ReplyQueueDependencies;
   readonly #ended: (pending: PendingCommand, error: string | undefined) => void;
@@ -172,6 +178,16 @@ export class ReplyQueue {
    * command that has failed may still get responses.
    */
   end(position: number): void {
+    this.#end(position, false);
+  }
+
+  /** Writes the reply of a leader unchanged. Its error may come from a script, and so reports no outage. */
+  relay(position: number, reply: Uint8Array): void {
+    this.begin(position).raw(reply);
+    this.#end(position, true);
+  }
+
+  #end(position: number, isRelayed: boolean): void {
     const writer = this.#current;
     if (writer === undefined) assert(false, "a reply is ended that is not being written");
     if (!this.#awaitsReply(position)) {
@@ -190,6 +206,7 @@ export class ReplyQueue {
     const entry = this.#entry(position);
     const { pending } = entry;
     const hasFailed = writer.errors > this.#errorsBefore;
+    if (hasFailed && !isRelayed) this.#reportOutage(position, writer, this.#lengthBefore);
     if (hasFailed) this.#deps.times.countError(writer.lastError);
     entry.pending = undefined;
     entry.early = NO_BYTES;
@@ -206,6 +223,25 @@ export class ReplyQueue {
     if (position === this.#head) this.#advance();
     if (pending !== undefined) this.#ended(pending, hasFailed ? writer.lastError : undefined);
     if (!this.#connection.isClosed) this.#connection.written();
+  }
+
+  /**
+   * In the mode `reconnect`, replaces the reply that begins at offset `start` of `writer` if it is the error
+   * of an outage. An error inside an array stays, because the command, such as EXEC, has run.
+   */
+  #reportOutage(position: number, writer: RespWriter, start: number): void {
+    if (this.outageMode === "errors" || !this.#isWanted(position)) return;
+    const reply = (writer === this.writer ? this.#connection.output : this.#deps.scratch)
+      .view()
+      .subarray(start);
+    const report = reply[0] === MINUS ? translateOutage(fromUtf8(reply.subarray(1, -2))) : undefined;
+    if (report === undefined) return;
+    writer.truncate(start);
+    if (report !== CLOSE) writer.error(report);
+    else {
+      this.#entry(position).closes = true;
+      this.#connection.quit();
+    }
   }
 
   /** Discards the reply that is being written, if any. */
@@ -245,8 +281,9 @@ export class ReplyQueue {
     const entry = this.#entry(this.#head);
     const { list } = entry;
     if (list === undefined || this.#connection.unreadBytes > this.#deps.limits.replyBytesPause) return;
-    const { length } = this.writer;
+    const { length, errors } = this.writer;
     this.#isListOpen = !list.write(this.writer);
+    if (this.writer.errors > errors) this.#reportOutage(this.#head, this.writer, length);
     if (this.#isListOpen) {
       if (this.writer.length > length) this.#connection.written();
       return;
@@ -345,6 +382,8 @@ export class ReplyQueue {
       const entry = this.#entry(this.#head);
       const { early } = entry;
       if (early === undefined) return;
+      // The client would take any later reply for this one, so the connection must close before those.
+      if (entry.closes && !this.#connection.isClosed) this.#connection.finish();
       if (early !== NO_BYTES) this.#connection.output.append(early);
       this.#earlyBytes -= early.length;
       entry.early = undefined;
@@ -357,5 +396,12 @@ export class ReplyQueue {
 }
 
 function newEntry(): Entry {
-  return { pending: undefined, isSuppressed: false, early: undefined, list: undefined, onWritten: undefined };
+  return {
+    pending: undefined,
+    isSuppressed: false,
+    early: undefined,
+    list: undefined,
+    onWritten: undefined,
+    closes: false,
+  };
 }

@@ -1,0 +1,216 @@
+/** A blocked client keeps waiting through an outage, and learns the outcome of its pop. */
+import { expect, test } from "bun:test";
+import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { seededRandom } from "../../../src/lib/prng.ts";
+import { testSeed } from "../../support/seed.ts";
+import { keyPerShard } from "../../support/server/groups.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { NO_REPLY, RedisConnection } from "../clients/redis-connection.ts";
+import { ErrorReply } from "../clients/redis-replies.ts";
+import { bootFounders } from "../world/boot-founders.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+import { MemoryNetwork } from "../world/network.ts";
+
+/** Longer than the timeouts of other requests, and shorter than `--blocking-outage-ms`. */
+const OUTAGE_MS = 8000;
+const RECOVERY_MS = 4000;
+const WAITING = "waiting";
+
+class Cluster {
+  readonly clock = new VirtualClock();
+  readonly #random = seededRandom(testSeed("blocking outage"));
+  readonly #network = new MemoryNetwork(this.clock, this.#random);
+  readonly #machines: readonly SimulatedMachine[];
+  #clients = 0;
+
+  private constructor(nodes: number, groups: number) {
+    const names = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
+    const choices = { network: this.#network, random: this.#random, shards: groups, groups };
+    this.#machines = bootFounders(names, choices);
+  }
+
+  static async start(nodes = 3, groups = 1): Promise<Cluster> {
+    const cluster = new Cluster(nodes, groups);
+    await cluster.pass(5000);
+    return cluster;
+  }
+
+  /** The leader comes first. */
+  voters(shard = 0): [SimulatedMachine, ...SimulatedMachine[]] {
+    const leader = this.#machines.find((machine) => machine.describe(shardId(shard), 0)?.role === "leader")!;
+    const { voters } = leader.describe(shardId(shard), 0)!;
+    return [leader, ...this.#machines.filter((it) => it !== leader && voters.includes(nodeId(it.name)))];
+  }
+
+  pass(ms: number): Promise<void> {
+    const endMs = this.clock.nowMs() + ms;
+    this.clock.timer(ms, () => {});
+    return this.clock.until(() => this.clock.nowMs() >= endMs);
+  }
+
+  /**
+   * Sends commands on a new connection. `reply` becomes the reply to the last one, or the code of its error.
+   */
+  send({ name }: SimulatedMachine, ...lines: string[]): { reply: unknown; close(): void } {
+    const connection = new RedisConnection({
+      network: this.#network,
+      random: this.#random,
+      host: `client${this.#clients++}`,
+      nodes: [name],
+      port: 7001,
+      fail: (problem) => expect.unreachable(problem),
+    });
+    const result = { reply: WAITING as unknown, close: () => connection.close() };
+    void connection.open().then(async () => {
+      const commands = lines.map((line) => line.split(" "));
+      const reply = (await connection.send(commands, 100_000)).at(-1);
+      result.reply = reply instanceof ErrorReply ? reply.message.split(" ")[0] : reply;
+    });
+    return result;
+  }
+
+  async call(machine: SimulatedMachine, ...lines: string[]): Promise<unknown> {
+    const result = this.send(machine, ...lines);
+    await this.clock.until(() => result.reply !== WAITING);
+    return result.reply;
+  }
+}
+
+const repliesOf = (results: readonly { reply: unknown }[]): unknown[] => results.map(({ reply }) => reply);
+
+test.each([1, 2])(
+  "pops that commit after a stall of the followers reach their clients (%d groups)",
+  async (groups) => {
+    const cluster = await Cluster.start(3, groups);
+    const [leader, ...followers] = cluster.voters();
+    const [first, second] = keyPerShard(2);
+    await cluster.call(leader, "SELECT 1", "RPUSH q a b");
+    await cluster.call(
+      leader,
+      "ZADD z 1 m",
+      "RPUSH from c d",
+      "XGROUP CREATE s g 0 MKSTREAM",
+      "XADD s 1-1 f v",
+    );
+    // With two groups, a pop of both keys goes through the coordinator.
+    await cluster.call(leader, `RPUSH ${second} e f g`, `BRPOP ${first} ${second} 0`);
+    for (const machine of followers) machine.pause();
+    const pops = [
+      cluster.send(leader, "SELECT 1", "BLPOP q 1"),
+      cluster.send(leader, "BZPOPMIN z 0"),
+      cluster.send(leader, "BLMOVE from to LEFT LEFT 1"),
+      cluster.send(leader, "XREADGROUP GROUP g c BLOCK 1000 STREAMS s >"),
+      cluster.send(leader, "XREAD BLOCK 1000 STREAMS s 0"),
+      cluster.send(leader, `BLPOP ${first} ${second} 1`),
+    ];
+    const other = cluster.send(leader, "SELECT 1", "SET k v");
+    await cluster.pass(OUTAGE_MS);
+    expect(other.reply).toMatch(/^(TIMEOUT|CLUSTERDOWN)$/);
+    for (const machine of followers) machine.resume();
+    await cluster.pass(RECOVERY_MS);
+    const entries = [["s", [["1-1", ["f", "v"]]]]];
+    expect(repliesOf(pops)).toEqual([["q", "a"], ["z", "m", "1"], "c", entries, entries, [second, "e"]]);
+    expect(await cluster.call(leader, "SELECT 1", "LRANGE q 0 -1")).toEqual(["b"]);
+    expect(await cluster.call(leader, "LRANGE to 0 -1")).toEqual(["c"]);
+    expect(await cluster.call(leader, `LRANGE ${second} 0 -1`)).toEqual(["f"]);
+  },
+);
+
+test("idle clients outlast the loss of a majority, and get nil only after a leader has found nothing", async () => {
+  const cluster = await Cluster.start();
+  const [leader, follower, survivor] = cluster.voters();
+  const patient = cluster.send(survivor!, "BLPOP q 0");
+  const short = cluster.send(survivor!, "BLPOP empty 3");
+  await cluster.pass(100);
+  for (const machine of [leader, follower!]) machine.end("killed");
+  await cluster.pass(3000);
+  const late = cluster.send(survivor!, "BLPOP empty 1");
+  await cluster.pass(OUTAGE_MS - 3000);
+  expect(repliesOf([patient, short, late])).toEqual([WAITING, undefined, WAITING]);
+  for (const machine of [leader, follower!]) machine.boot();
+  await cluster.pass(RECOVERY_MS);
+  await cluster.call(survivor!, "RPUSH q a");
+  await cluster.pass(100);
+  expect(repliesOf([patient, late])).toEqual([["q", "a"], undefined]);
+});
+
+test("after 15 s, a client gets TIMEOUT if its pop may have happened, and CLUSTERDOWN otherwise", async () => {
+  const cluster = await Cluster.start();
+  const [leader, ...followers] = cluster.voters();
+  await cluster.call(leader, "RPUSH q a");
+  for (const machine of followers) machine.pause();
+  const proposed = cluster.send(leader, "BLPOP q 0");
+  await cluster.pass(3000);
+  const unsent = cluster.send(leader, "BLPOP q 0");
+  await cluster.pass(11_500);
+  expect(repliesOf([proposed, unsent])).toEqual([WAITING, WAITING]);
+  await cluster.pass(1000);
+  expect(repliesOf([proposed, unsent])).toEqual(["TIMEOUT", WAITING]);
+  await cluster.pass(5500);
+  expect(unsent.reply).toBe("CLUSTERDOWN");
+});
+
+test("a client that leaves during an outage takes nothing, and CLIENT UNBLOCK ends a wait", async () => {
+  const cluster = await Cluster.start();
+  const [leader, ...followers] = cluster.voters();
+  await cluster.call(leader, "RPUSH q a");
+  const blocked = cluster.send(leader, "CLIENT SETNAME blocked", "BLPOP empty 0");
+  await cluster.pass(100);
+  const [, id] = /id=(\d+) \S+ name=blocked/.exec(String(await cluster.call(leader, "CLIENT LIST")))!;
+  for (const machine of followers) machine.end("killed");
+  await cluster.pass(4000);
+  const leaving = cluster.send(leader, "BLPOP q 0");
+  expect(await cluster.call(leader, `CLIENT UNBLOCK ${id} ERROR`)).toBe("1");
+  await cluster.pass(3000);
+  expect(repliesOf([blocked, leaving])).toEqual(["UNBLOCKED", WAITING]);
+  leaving.close();
+  for (const machine of followers) machine.boot();
+  await cluster.pass(RECOVERY_MS);
+  expect(await cluster.call(leader, "LRANGE q 0 -1")).toEqual(["a"]);
+});
+
+test("a stopping node does not wait for the end of an outage", async () => {
+  const cluster = await Cluster.start();
+  const [leader, ...followers] = cluster.voters();
+  await cluster.call(leader, "RPUSH q a");
+  for (const machine of followers) machine.pause();
+  const proposed = cluster.send(leader, "BLPOP q 0");
+  await cluster.pass(4000);
+  const unsent = cluster.send(leader, "BLPOP q 0");
+  await cluster.pass(3000);
+  leader.stop();
+  await cluster.pass(500);
+  expect(proposed.reply).toBe("TIMEOUT");
+  expect(unsent.reply).toBeOneOf(["CLUSTERDOWN", NO_REPLY]);
+});
+
+test("a pop across groups waits for a group that has lost its majority", async () => {
+  const cluster = await Cluster.start(7, 8);
+  const own = cluster.voters();
+  let shard = 1;
+  while (cluster.voters(shard).some((machine) => own.includes(machine))) shard++;
+  const keys = keyPerShard(8);
+  await cluster.call(own[0], `RPUSH ${keys[shard]} a`);
+  const lost = cluster.voters(shard).slice(0, 2);
+  for (const machine of lost) machine.pause();
+  const pop = cluster.send(own[0], `BLPOP ${keys[0]} ${keys[shard]} 1`);
+  await cluster.pass(OUTAGE_MS);
+  for (const machine of lost) machine.resume();
+  await cluster.pass(RECOVERY_MS);
+  expect(pop.reply).toEqual([keys[shard], "a"]);
+});
+
+test("on a single node, a pop outlasts a stall of the disk, and other writes time out", async () => {
+  const cluster = await Cluster.start(1);
+  const [node] = cluster.voters();
+  await cluster.call(node, "RPUSH q a");
+  const woken = cluster.send(node, "BLPOP empty 0");
+  await cluster.pass(100);
+  node.holdLog(OUTAGE_MS);
+  // This push and the pop that it wakes share a log entry.
+  const results = [cluster.send(node, "RPUSH empty b"), woken, cluster.send(node, "BLPOP q 0")];
+  await cluster.pass(OUTAGE_MS - 1000);
+  expect(repliesOf(results)).toEqual(["TIMEOUT", WAITING, WAITING]);
+  await cluster.pass(RECOVERY_MS);
+  expect(repliesOf(results)).toEqual(["TIMEOUT", ["empty", "b"], ["q", "a"]]);
+});
