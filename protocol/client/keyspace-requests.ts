@@ -23,6 +23,8 @@ export interface CreateKeyspace {
   readonly quorum?: QuorumSettings | undefined;
   /** See `Keyspace`. Not of a keyspace of the mode `quorum`. */
   readonly colocated?: boolean | undefined;
+  /** Likewise. */
+  readonly redeliver?: boolean | undefined;
   /** A random number from the client. Requests with the same name and token create the keyspace once. */
   readonly token: number;
   readonly forwarded: boolean;
@@ -31,15 +33,15 @@ export interface CreateKeyspace {
 const createKeyspaceBody: Body<CreateKeyspace> = {
   byteFields: {},
   encode(writer, request) {
-    const { quorum } = request;
-    const isColocated = request.colocated === true;
-    writer.arrayHeader(quorum !== undefined ? 8 : isColocated ? 5 : 4);
+    const { quorum, colocated = false, redeliver = false } = request;
+    writer.arrayHeader(quorum !== undefined ? 8 : redeliver ? 6 : colocated ? 5 : 4);
     writer.text(request.name);
     writer.uint(KEYSPACE_MODES.indexOf(request.mode));
     writer.uint(request.token);
     writer.bool(request.forwarded);
     if (quorum === undefined) {
-      if (isColocated) writer.bool(true);
+      if (colocated || redeliver) writer.bool(colocated);
+      if (redeliver) writer.bool(true);
       return;
     }
     encodeQuorumLevel(writer, quorum.read);
@@ -49,8 +51,7 @@ const createKeyspaceBody: Body<CreateKeyspace> = {
   },
   decode(reader) {
     const items = reader.arrayHeader();
-    if (items !== 4 && items !== 5 && items !== 8)
-      reader.refuse(`the creation of a keyspace with ${items} items`);
+    if (![4, 5, 6, 8].includes(items)) reader.refuse(`the creation of a keyspace with ${items} items`);
     const name = reader.text();
     if (!isKeyspaceName(name)) reader.refuse(`the keyspace's name ${JSON.stringify(name.slice(0, 64))}`);
     const number = reader.uint();
@@ -58,8 +59,9 @@ const createKeyspaceBody: Body<CreateKeyspace> = {
     const token = reader.uint();
     const forwarded = reader.bool();
     if (items === 4) return { kind: "createKeyspace", name, mode, token, forwarded };
-    if (items === 5) {
-      return { kind: "createKeyspace", name, mode, token, forwarded, colocated: reader.bool() };
+    if (items < 8) {
+      const options = { colocated: reader.bool(), ...(items === 6 && { redeliver: reader.bool() }) };
+      return { kind: "createKeyspace", name, mode, token, forwarded, ...options };
     }
     const [read, write] = [decodeQuorumLevel(reader), decodeQuorumLevel(reader)];
     const conflict = reader.uint();
@@ -72,8 +74,8 @@ const createKeyspaceBody: Body<CreateKeyspace> = {
 const createKeyspace = adminRequest({
   type: 48,
   changesCluster: () => true,
-  featureFor: ({ mode, colocated }) =>
-    mode === "quorum" ? "leaderless" : colocated ? "colocated" : undefined,
+  featureFor: ({ mode, colocated, redeliver }) =>
+    mode === "quorum" ? "leaderless" : redeliver ? "receipts" : colocated ? "colocated" : undefined,
   target: "keyspaces",
   needsShards: true,
   body: createKeyspaceBody,

@@ -16,6 +16,7 @@ const keyspaceUsage = {
   /** Whether `keys` and `bytes` come from the engine's tables, in which overwritten keys may count again. */
   isEstimate: boolean,
   limit: optional<SizeLimit | undefined>(sizeLimitSchema),
+  redeliver: optional<boolean | undefined>(boolean),
   /**
    * The size that it would have if all Raft groups held as much as the fullest one. That group is full when
    * this reaches the limit.

@@ -1,6 +1,6 @@
 /** Keyspaces and their settings. */
 
-import type { KeyspaceId } from "../ids.ts";
+import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../ids.ts";
 import { REPLICAS_MAX } from "../limits.ts";
 import {
   boolean,
@@ -89,3 +89,12 @@ const keyspace = {
   redeliver: optional<boolean | undefined>(boolean),
 };
 export const keyspacesSchema = list(record<Keyspace>(keyspace));
+
+/** The options that the default keyspace can have. */
+export type DefaultOptions = Pick<Keyspace, "limit" | "redeliver">;
+
+/** The default keyspace, as the command line and the HTTP API list it. */
+export function defaultKeyspace({ limit, redeliver }: DefaultOptions): Keyspace {
+  const options = { ...(limit && { limit }), ...(redeliver && { redeliver }) };
+  return { id: keyspaceId(0), name: DEFAULT_KEYSPACE, mode: "raft", ...options };
+}

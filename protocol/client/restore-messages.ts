@@ -38,6 +38,7 @@ const restoreCatalog = {
   keyspaces: keyspacesSchema,
   /** The size limit of the default keyspace. */
   defaultLimit: optional<SizeLimit | undefined>(sizeLimitSchema),
+  defaultRedeliver: optional<boolean | undefined>(boolean),
   /** As the cluster metadata stores them. The system group's leader validates them. */
   users: list((user) => user),
   libraries: librariesSchema,

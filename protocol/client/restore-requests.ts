@@ -29,8 +29,10 @@ export const CHANGE_RESTORE = {
   changesCluster: ({ action }) => action !== "check",
   needsShards: true,
   feature: "restore",
-  featureFor: ({ catalog }) =>
-    catalog?.defaultLimit || catalog?.keyspaces.some(({ limit }) => limit) ? "sizeLimits" : undefined,
+  featureFor({ catalog }) {
+    if (catalog?.defaultRedeliver || catalog?.keyspaces.some(({ redeliver }) => redeliver)) return "receipts";
+    return catalog?.defaultLimit || catalog?.keyspaces.some(({ limit }) => limit) ? "sizeLimits" : undefined;
+  },
   byteFields: {},
   encode(writer, { action, token, catalog, forwarded }) {
     writer.arrayHeader(4);

@@ -15,7 +15,7 @@ import {
   text,
   whole,
 } from "../schema.ts";
-import { type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
+import { type DefaultOptions, type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
 
 /** `draining`: the node's replicas move to other nodes; `removed`: it left the cluster forever. */
 export type NodeStanding = (typeof NODE_STANDINGS)[number];
@@ -66,6 +66,8 @@ const topology = {
    * before 0.6.0. Like the time, it is no part of `view`.
    */
   defaultLimit: optional<SizeLimit | undefined>(sizeLimitSchema),
+  /** Likewise, whether the default keyspace has the option `redeliver`. */
+  defaultRedeliver: optional<boolean | undefined>(boolean),
   nodes: list(record<TopologyNode>(topologyNode)),
   /**
    * By shard. The number of shards never changes. Shard `s` of `n` holds the slots [s·16384/n,
@@ -74,6 +76,10 @@ const topology = {
   shards: list(record<ShardPlace>(shardPlace)),
 };
 export const topologySchema = record<Topology>(topology);
+
+export function defaultOptionsOf({ defaultLimit, defaultRedeliver }: Topology): DefaultOptions {
+  return { limit: defaultLimit, redeliver: defaultRedeliver };
+}
 
 /** What a new member needs to know about its cluster. */
 export interface JoinedCluster extends RecordOf<typeof joinedCluster> {}

@@ -6,7 +6,7 @@
  * U+00FF. A quoted word starts with one more character, U+0100, so that `"--limit"` in quotes is a key and
  * not an option.
  */
-import { Command as CommanderCommand, CommanderError } from "commander";
+import { Command as CommanderCommand, CommanderError, Option } from "commander";
 import { version } from "../../package.json";
 import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -226,7 +226,9 @@ function addCommand(
   if (command.alias !== undefined) added.alias(command.alias);
   for (const { syntax, summary } of command.arguments) added.argument(syntax, summary);
   for (const { flags, summary, cliOnly } of command.options) {
-    if (surface !== "repl" || cliOnly !== true) added.option(flags, summary);
+    if (surface === "repl" && cliOnly === true) continue;
+    // `--no-x` is an option of its own, `noX`, so that a command can refuse it together with `--x`.
+    added.addOption(Object.assign(new Option(flags, summary), { negate: false }));
   }
   if (command.details !== undefined) added.addHelpText("after", `\n${command.details.join("\n")}`);
   added.addHelpText("after", `\nExamples:\n${command.examples.map((example) => `  ${example}`).join("\n")}`);

@@ -1,5 +1,5 @@
 import type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
-import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
+import { NO_LEADERLESS_REDELIVERY, type SizeLimit } from "../../protocol/client/keyspaces.ts";
 import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 import { isDefaultKeyspace } from "../../protocol/databases.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
@@ -63,6 +63,7 @@ import {
   findKeyspace,
   limitKeyspace,
   listKeyspaces,
+  setRedelivery,
 } from "./keyspaces.ts";
 import { type Lock, type LockOptions, LockRequest, type TryLockOptions } from "./locks/lock.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
@@ -212,9 +213,10 @@ export class Client {
 
   /** Creates a keyspace. Rejects with BAD_REQUEST if the name is taken. */
   createKeyspace(name: string, options: KeyspaceOptions = {}): Promise<Keyspace> {
-    const { conflicts, colocated = false, mode = "raft", read, sloppy = false, write } = options;
+    const { conflicts, colocated = false, mode = "raft", read, redeliver, sloppy = false, write } = options;
     if (mode === "quorum") {
       if (colocated) return refused("BAD_REQUEST", "cannot create a leaderless keyspace that is colocated");
+      if (redeliver) return refused("BAD_REQUEST", NO_LEADERLESS_REDELIVERY);
       const quorum = {
         read: read ?? "quorum",
         write: write ?? "quorum",
@@ -224,7 +226,11 @@ export class Client {
       return createKeyspace(this.#runner, name, { mode, quorum });
     }
     if (conflicts === undefined && read === undefined && write === undefined && !sloppy) {
-      return createKeyspace(this.#runner, name, colocated ? { mode, colocated } : { mode });
+      return createKeyspace(this.#runner, name, {
+        mode,
+        ...(colocated && { colocated }),
+        ...(redeliver && { redeliver }),
+      });
     }
     return refused(
       "BAD_REQUEST",
@@ -255,6 +261,14 @@ export class Client {
     limit: { readonly bytes: number; readonly whenFull?: SizeLimit["whenFull"] } | null,
   ): Promise<void> {
     return limitKeyspace(this.#runner, name, limit?.bytes ?? 0, limit?.whenFull ?? "refuse");
+  }
+
+  /**
+   * Turns the option `redeliver` of a keyspace of the mode `raft` on or off; see `KeyspaceOptions`. The name
+   * may be that of a Redis database, 0 to 15, even before its first use.
+   */
+  setRedelivery(name: string, isOn: boolean): Promise<void> {
+    return setRedelivery(this.#runner, name, isOn);
   }
 
   /**

@@ -2,7 +2,7 @@
 
 import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 import { isDatabase, isDefaultKeyspace } from "../../protocol/databases.ts";
-import { isKeyspaceName, keyspaceId } from "../../protocol/ids.ts";
+import { isKeyspaceName, type KeyspaceId, keyspaceId } from "../../protocol/ids.ts";
 import type { Consistency, Keyspace, QuorumSettings } from "../../protocol/messages.ts";
 import { BOOLEAN, INTEGER, KEYSPACES } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
@@ -45,7 +45,7 @@ async function lookUp(runner: RequestRunner, name: string, consistency: Consiste
 export async function createKeyspace(
   runner: RequestRunner,
   name: string,
-  settings: Pick<Keyspace, "mode" | "quorum" | "colocated">,
+  settings: Pick<Keyspace, "mode" | "quorum" | "colocated" | "redeliver">,
 ): Promise<Keyspace> {
   if (!isKeyspaceName(name)) {
     throw new FlotillaError(
@@ -54,6 +54,7 @@ export async function createKeyspace(
       "notDone",
     );
   }
+  if (settings.redeliver) await runner.expectFeature("receipts", "redelivery");
   const token = runner.drawToken();
   const id = await runner.run(
     { kind: "createKeyspace", name, ...settings, token, forwarded: false },
@@ -75,13 +76,24 @@ export async function limitKeyspace(
   whenFull: SizeLimit["whenFull"],
 ): Promise<void> {
   await runner.expectFeature("sizeLimits", "a size limit");
-  // As with the first SELECT of a database. Another client may create it at the same time.
+  const id = await idForChange(runner, name);
+  await runner.run({ kind: "limitKeyspace", id, bytes, whenFull, forwarded: false }, BOOLEAN, "any");
+}
+
+export async function setRedelivery(runner: RequestRunner, name: string, isOn: boolean): Promise<void> {
+  await runner.expectFeature("receipts", "redelivery");
+  const id = await idForChange(runner, name);
+  await runner.run({ kind: "setRedelivery", id, isOn, forwarded: false }, BOOLEAN, "any");
+}
+
+/** Returns `undefined` for the default keyspace. Like SELECT, it creates a database at its first use. */
+async function idForChange(runner: RequestRunner, name: string): Promise<KeyspaceId | undefined> {
+  // Another client may create the database at the same time.
   if (isDatabase(name) && !(await listKeyspaces(runner)).some((keyspace) => keyspace.name === name))
     await createKeyspace(runner, name, { mode: "raft", colocated: true }).catch(() =>
       lookUp(runner, name, "linearizable"),
     );
-  const id = isDefaultKeyspace(name) ? undefined : (await lookUp(runner, name, "linearizable")).id;
-  await runner.run({ kind: "limitKeyspace", id, bytes, whenFull, forwarded: false }, BOOLEAN, "any");
+  return isDefaultKeyspace(name) ? undefined : (await lookUp(runner, name, "linearizable")).id;
 }
 
 export async function changeKeyspace(

@@ -99,6 +99,11 @@ export interface KeyspaceOptions {
    * Default false.
    */
   readonly colocated?: boolean;
+  /**
+   * If the reply to a blocking pop does not reach the client's socket, the elements return to their key. Not
+   * of a leaderless keyspace. Default false.
+   */
+  readonly redeliver?: boolean;
 }
 
 export interface BatchOptions {

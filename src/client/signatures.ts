@@ -69,6 +69,7 @@ const sizeLimit: Parser = (value, name, method) => {
   return limitFields(value, name, method);
 };
 const levels = { read: quorumLevel, write: quorumLevel };
+const isOn: Parser = (given, name, method) => flag(given ?? undefined, name, method);
 
 const read = { key, options: ignoringIndex(optionsOf<ReadOptions>({ consistency }, SYNONYMS)) };
 const command = { args: listOf(commandArgument), options: optionsOf<CommandOptions>({ signal }) };
@@ -170,6 +171,7 @@ export const SIGNATURES = {
       conflicts: nullable(oneOf("lww", "siblings", "counter")),
       sloppy: flag,
       colocated: flag,
+      redeliver: flag,
     }),
   },
   listKeyspaces: {},
@@ -178,6 +180,7 @@ export const SIGNATURES = {
     name: identifier,
     limit: sizeLimit,
   },
+  setRedelivery: { name: identifier, isOn },
   keyspaceUsage: {},
   dropKeyspace: { name: identifier },
 
@@ -207,7 +210,7 @@ export const SIGNATURES = {
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
   splitGroup: { shard, options: optionsOf({ force: flag }) },
-  setAutoSplit: { isOn: (given, name, method) => flag(given ?? undefined, name, method) },
+  setAutoSplit: { isOn },
   setReplicas: { replicas: integer(1, REPLICAS_MAX), options: optionsOf({ dryRun: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },
   repair: { options: optionsOf({ shard, onProgress: nullable(callback) }) },

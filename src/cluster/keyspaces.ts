@@ -169,7 +169,7 @@ function list({ metadata }: Keyspaces): ClientResponse {
 
 function create(
   keyspaces: Keyspaces,
-  { name, mode, quorum, colocated, token }: CreateKeyspace,
+  { name, mode, quorum, colocated, redeliver, token }: CreateKeyspace,
 ): ClientResponse | Proposal {
   const answer = (): ClientResponse | undefined => {
     const created = keyspaces.metadata.live.find(
@@ -185,7 +185,13 @@ function create(
     const message = faultOfKeyspace(keyspaces.metadata, name);
     return message === undefined ? undefined : errorResponse("BAD_REQUEST", message);
   };
-  const raft = { kind: "createKeyspace", name, token, ...(colocated ? { colocated } : {}) } as const;
+  const raft = {
+    kind: "createKeyspace",
+    name,
+    token,
+    ...(colocated && { colocated }),
+    ...(redeliver && { redeliver }),
+  } as const;
   const command =
     mode === "quorum"
       ? ({ kind: "createKeyspace", name, token, quorum: quorum ?? DEFAULT_QUORUM_SETTINGS } as const)

@@ -22,7 +22,7 @@ function cluster() {
     shards: () => shards.length,
     groups: () => [...shards.keys()],
     metadata: () => metadata,
-    defaultLimit: () => undefined,
+    keyspaces: () => ({}),
     place: (shard) => {
       built++;
       return shards[shard]!;

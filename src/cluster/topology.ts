@@ -3,7 +3,6 @@
  * changes, and the node checks for its subscribers several times a second. So the check is cheap: it compares
  * leaders and members with those of the last answer, and builds a new topology only if one differs.
  */
-import type { SizeLimit } from "../../protocol/client/keyspaces.ts";
 import { levelOf } from "../../protocol/features.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../../protocol/messages.ts";
@@ -23,7 +22,7 @@ export interface TopologySources {
   shards(): number;
   /** From the metadata of the system group. */
   metadata(): Metadata;
-  defaultLimit(): SizeLimit | undefined;
+  keyspaces(): Pick<Topology, "defaultLimit" | "defaultRedeliver">;
   place(shard: ShardId): ShardPlace;
   /** The first shard of each group. */
   groups(): readonly number[];
@@ -56,7 +55,7 @@ export function topologyOf(
       const hasLevel = featureLevel.level >= levelOf("collections").level;
       return { version, clusterId, nodes: known, ...(hasLevel && { featureLevel: featureLevel.level }) };
     },
-    defaultLimit: () => membership.metadata.keyspaces.defaultLimit,
+    keyspaces: () => membership.metadata.keyspaces,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
     marksOf: (shard) => {
       const claim = leaders.claimOf(shard);
@@ -106,13 +105,14 @@ export class TopologySource {
   answer({ known }: Pick<TopologyRequest, "known">, timeMs?: number): ClientResponse {
     const topology = this.current();
     if (known === topology.view) return UNCHANGED;
-    const defaultLimit = this.#sources.defaultLimit();
+    const { defaultLimit, defaultRedeliver } = this.#sources.keyspaces();
     return {
       kind: "topology",
       topology: {
         ...topology,
         ...(timeMs !== undefined && { timeMs }),
         ...(defaultLimit && { defaultLimit }),
+        ...(defaultRedeliver && { defaultRedeliver }),
       },
     };
   }

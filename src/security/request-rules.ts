@@ -179,7 +179,7 @@ export function refusalOf(
  */
 function isAllowedBySelect(permissions: Permissions, request: ClientRequest): boolean {
   if (request.kind !== "createKeyspace" || request.mode !== "raft" || !request.colocated) return false;
-  return isDatabase(request.name) && permissions.mayRun("select", utf8(request.name));
+  return !request.redeliver && isDatabase(request.name) && permissions.mayRun("select", utf8(request.name));
 }
 
 /** Checks the keys and key ranges of a request. `undefined`: the user may use them. */

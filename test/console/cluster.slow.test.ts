@@ -105,6 +105,14 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
       });
     }));
 
+  test("the table of keyspaces shows redelivery", () =>
+    withCluster({ nodes: 1, http: true }, async (cluster) => {
+      await (await cluster.connect()).setRedelivery("1", true);
+      await visit(urlOf(cluster.node("n1")), (page) =>
+        shows(region(page, "Keyspaces"), /Redelivery default .* off 1 .* on /),
+      );
+    }));
+
   test("a chart of seven minutes has several time labels", () =>
     withCluster({ nodes: 1, http: true }, (cluster) =>
       visit(urlOf(cluster.node("n1")), async (page) => {

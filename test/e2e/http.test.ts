@@ -384,6 +384,8 @@ describe("commands", () => {
 
 test("status, keyspaces and explain match the JSON of the command line", async () => {
   await client.createKeyspace("listed", { mode: "quorum" });
+  await client.createKeyspace("queues", { redeliver: true });
+  await client.setRedelivery("0", true);
   const printed = async (...args: string[]) =>
     JSON.parse((await cli([node.address], "--json", ...args)).output);
   const [status, keyspaces, explanation] = await Promise.all([
@@ -392,6 +394,8 @@ test("status, keyspaces and explain match the JSON of the command line", async (
     printed("explain", "a/b"),
   ]);
   expect((await http.send("GET /v1/keyspaces")).json).toEqual({ keyspaces: keyspaces.keyspaces });
+  expect(keyspaces.keyspaces[0]).toMatchObject({ name: "default", redeliver: true });
+  await client.setRedelivery("0", false);
   expect((await http.send("GET /v1/explain/a/b")).json).toEqual(explanation);
   expect(Object.keys((await http.send("GET /v1/status")).json).sort()).toEqual(Object.keys(status).sort());
 });

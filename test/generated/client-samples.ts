@@ -197,6 +197,7 @@ export function clusterSamples(address: string): ClusterSamples {
     createKeyspace: ["sample", { mode: "quorum", read: "one", write: 1, conflicts: "lww", sloppy: false }],
     listKeyspaces: [],
     changeKeyspace: ["sample", { read: "all", write: "quorum" }],
+    setRedelivery: ["7", true],
     limitKeyspace: ["7", { bytes: 2 ** 40, whenFull: "evict" }],
     keyspaceUsage: [],
     dropKeyspace: ["sample"],

@@ -32,7 +32,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   expire: ["expire k 1h"],
   persist: ["persist k"],
   "keyspace create": ["keyspace create one", "keyspace create two --mode quorum --conflicts siblings"],
-  "keyspace change": ["keyspace change two --read one", "keyspace change one --max-size 1gb"],
+  "keyspace change": ["keyspace change two --read one", "keyspace change one --max-size 1gb --redeliver"],
   "keyspace list": ["keyspace list"],
   "keyspace show": ["keyspace show one --count", "keyspace show two", "keyspace show none"],
   "keyspace drop": ["keyspace drop one"],

@@ -18,6 +18,7 @@ export interface Catalog {
     /** By id, without `default`. */
     readonly live: readonly Keyspace[];
     readonly defaultLimit?: SizeLimit | undefined;
+    readonly defaultRedeliver?: boolean | undefined;
   };
   /** With the hashes of their passwords. */
   readonly users: readonly User[];
@@ -36,6 +37,7 @@ export const catalogSchema: Schema<Catalog> = record<Catalog>({
     drops: count,
     live: keyspacesSchema,
     defaultLimit: optional(sizeLimitSchema),
+    defaultRedeliver: optional(boolean),
   }),
   users: usersSchema,
   requirements: requirementsSchema,

@@ -221,8 +221,8 @@ async function* itemPagesOf(
   for await (const itemPage of keys()) yield withProgress(job, itemPage);
 }
 
-function keyspaceItem({ name, mode, colocated, quorum }: Keyspace): KeyspaceItem {
-  return { kind: "keyspace", name, options: { mode, colocated, ...quorum } as KeyspaceOptions };
+function keyspaceItem({ name, mode, colocated, redeliver, quorum }: Keyspace): KeyspaceItem {
+  return { kind: "keyspace", name, options: { mode, colocated, redeliver, ...quorum } as KeyspaceOptions };
 }
 
 function* withProgress({ progress }: Job, items: Iterable<KeyItem>): Generator<KeyItem, void> {

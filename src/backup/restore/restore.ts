@@ -1,5 +1,6 @@
 /** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
+import { featuresAt } from "../../../protocol/features.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
@@ -107,8 +108,12 @@ async function prepare(
   options: RestoreOptions,
 ): Promise<Verified & { readonly catalog: RestoreCatalog; readonly locksOut: boolean }> {
   const { untilMs = Number.POSITIVE_INFINITY, confirm } = options;
+  const { featureLevel = 1 } = await client.topology();
+  // Redelivery is no data, so it does not prevent a restore into an earlier version.
+  const supported = (catalog: Catalog): Catalog =>
+    featuresAt(() => featureLevel).isActive("receipts") ? catalog : withoutRedelivery(catalog);
   const { backup, report } = await findVerified(job, source, options.untilMs, (found) =>
-    target.check(catalogFor(found, found.manifest.catalog, options)),
+    target.check(catalogFor(found, supported(found.manifest.catalog), options)),
   );
   job.progress.end();
   if (report.hasFieldDeadlines && !Client.runnerOf(client).hasFieldExpiry)
@@ -116,8 +121,14 @@ async function prepare(
       "NEWER_FORMAT",
       `the backup has hash fields that expire, and the ${NEEDS_FIELD_EXPIRY}`,
     );
-  const saved = catalogUntil({ backup, report }, untilMs);
+  const original = catalogUntil({ backup, report }, untilMs);
+  const saved = supported(original);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
+  if (!Bun.deepEquals(saved.keyspaces, original.keyspaces)) {
+    warnings.push(
+      "the keyspaces lose the option --redeliver, which needs feature level 6; upgrade all nodes, and set it again with keyspace change",
+    );
+  }
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
   if (closes) {
     warnings.push(
@@ -164,8 +175,17 @@ function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: Restor
     nextKeyspace: saved.keyspaces.next,
     keyspaces: saved.keyspaces.live,
     ...(saved.keyspaces.defaultLimit && { defaultLimit: saved.keyspaces.defaultLimit }),
+    ...(saved.keyspaces.defaultRedeliver && { defaultRedeliver: true }),
     users: skipsUsers ? [] : saved.users,
     libraries: saved.functions,
+  };
+}
+
+function withoutRedelivery(catalog: Catalog): Catalog {
+  const { defaultRedeliver: _, live, ...others } = catalog.keyspaces;
+  return {
+    ...catalog,
+    keyspaces: { ...others, live: live.map(({ redeliver: _, ...keyspace }) => keyspace) },
   };
 }
 

@@ -1,9 +1,14 @@
 /** The command that creates, lists and drops keyspaces. */
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
-import { NO_LEADERLESS_LIMIT } from "../../../protocol/client/keyspaces.ts";
+import {
+  defaultKeyspace,
+  NO_LEADERLESS_LIMIT,
+  NO_LEADERLESS_REDELIVERY,
+} from "../../../protocol/client/keyspaces.ts";
+import { defaultOptionsOf } from "../../../protocol/client/topology.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
 import { levelOf as featureLevelOf } from "../../../protocol/features.ts";
-import { DEFAULT_KEYSPACE, keyspaceId } from "../../../protocol/ids.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { Client } from "../../client/cluster-client.ts";
@@ -21,9 +26,9 @@ import { doubtAboutSize, type LimitChange, limitChangeOf, objectionTo, usageOrNo
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const ACTIONS = ["create", "change", "list", "show", "drop"] as const;
 /** What `change` can change. */
-const CHANGEABLE: readonly string[] = ["read", "write", "maxSize", "whenFull"];
+const CHANGEABLE: readonly string[] = ["read", "write", "maxSize", "whenFull", "redeliver", "noRedeliver"];
 
-type Described = Keyspace & { readonly usage?: Omit<KeyspaceUsage, "name" | "limit"> };
+type Described = Keyspace & { readonly usage?: Omit<KeyspaceUsage, "name" | "limit" | "redeliver"> };
 
 export const KEYSPACE_COMMANDS: readonly Command[] = [
   {
@@ -53,6 +58,8 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       },
       { flags: "--max-size <size>", summary: "raft: limit its keys and values (512mb, 2GiB, none)" },
       { flags: "--when-full <policy>", summary: "at the limit: refuse (default), evict or evict-expiring" },
+      { flags: "--redeliver", summary: "raft: undo a blocking pop whose reply cannot be sent" },
+      { flags: "--no-redeliver", summary: "raft: do not undo it (default)" },
       { flags: "--count", summary: "show: also count the keys, by reading all of them" },
       { flags: "--yes", summary: "do not ask for confirmation" },
     ],
@@ -70,6 +77,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       "keyspace create sessions --mode quorum",
       "keyspace change sessions --read one",
       "keyspace change 1 --max-size 2gb --when-full evict",
+      "keyspace change 2 --redeliver",
       "keyspace list",
       "keyspace show orders --count",
       "keyspace drop orders",
@@ -84,7 +92,7 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (!ACTIONS.some((known) => known === action)) {
     throw new UsageError(`keyspace has no action "${action}": it must be one of ${ACTIONS.join(", ")}.`);
   }
-  for (const option of ["mode", "read", "write", "conflicts", "sloppy", "colocated", "maxSize", "whenFull"]) {
+  for (const option of ["mode", "conflicts", "sloppy", "colocated", ...CHANGEABLE]) {
     const takesIt = action === "create" || (action === "change" && CHANGEABLE.includes(option));
     if (options[option] !== undefined && !takesIt) {
       throw new UsageError(`keyspace ${action} takes no --${option.replace(/[A-Z]/, "-$&").toLowerCase()}.`);
@@ -136,6 +144,8 @@ function planCreate(name: string, options: Options): Action {
   if (change !== undefined && mode === "quorum") throw new UsageError(`--max-size: ${NO_LEADERLESS_LIMIT}.`);
   if (change !== undefined && change.bytes === undefined)
     throw new UsageError("--when-full needs --max-size.");
+  const redeliver = redeliveryOf(options);
+  if (redeliver && mode === "quorum") throw new UsageError(`--redeliver: ${NO_LEADERLESS_REDELIVERY}.`);
   const limit = change?.bytes ? ({ whenFull: "refuse", ...change, bytes: change.bytes } as const) : undefined;
   return async (context) => {
     const { client } = context;
@@ -150,8 +160,12 @@ function planCreate(name: string, options: Options): Action {
       ...(write === undefined ? {} : { write }),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(options.sloppy === undefined ? {} : { sloppy: true }),
-      // Like keyspace change, so that the whole limit is available to keys with any hash tag.
-      ...(options.colocated !== undefined || (limit && isDatabase(name)) ? { colocated: true } : {}),
+      ...(redeliver && { redeliver }),
+      // Like keyspace change, so that the whole limit is available to keys with any hash tag, and a pop of
+      // several keys stays in one group.
+      ...(options.colocated !== undefined || ((limit || redeliver) && isDatabase(name))
+        ? { colocated: true }
+        : {}),
     });
     try {
       if (limit !== undefined) await client.limitKeyspace(name, limit);
@@ -172,14 +186,18 @@ function planChange(name: string, options: Options): Action {
   const read = levelOf(options.read, "--read");
   const write = levelOf(options.write, "--write");
   const change = limitChangeOf(options);
+  const redeliver = redeliveryOf(options);
   if (read === undefined && write === undefined) {
-    if (change !== undefined) return (context) => changeLimit(context, options, name, change);
+    if (change !== undefined) return (context) => changeLimit(context, options, name, change, redeliver);
+    if (redeliver !== undefined) return ({ client }) => changeRedelivery(client, name, redeliver);
     throw new UsageError(
-      "keyspace change needs --read, --write, --max-size or --when-full: the rest can't be changed.",
+      "keyspace change needs --read, --write, --max-size, --when-full, --redeliver or --no-redeliver: the rest can't be changed.",
     );
   }
   if (change !== undefined)
     throw new UsageError(`--read and --write take no size limit: ${NO_LEADERLESS_LIMIT}.`);
+  if (redeliver !== undefined)
+    throw new UsageError(`--read and --write take no redelivery: ${NO_LEADERLESS_REDELIVERY}.`);
   return async ({ client }) => {
     const keyspace = await client.changeKeyspace(name, {
       ...(read === undefined ? {} : { read }),
@@ -189,12 +207,25 @@ function planChange(name: string, options: Options): Action {
   };
 }
 
+/** `undefined`: the options say nothing about redelivery. */
+function redeliveryOf({ redeliver, noRedeliver }: Options): boolean | undefined {
+  if (redeliver && noRedeliver) throw new UsageError("use either --redeliver or --no-redeliver.");
+  return redeliver ? true : noRedeliver ? false : undefined;
+}
+
+async function changeRedelivery(client: Client, name: string, redeliver: boolean): Promise<Reply> {
+  const before = await describeOne(client, name);
+  await client.setRedelivery(name, redeliver);
+  return changedReply({ ...(before ?? (await describeOne(client, name))!), redeliver });
+}
+
 /** An option that is left out keeps its value. */
 async function changeLimit(
   context: CommandContext,
   options: Options,
   given: string,
   change: LimitChange,
+  redeliver: boolean | undefined,
 ): Promise<Reply> {
   const { client } = context;
   const name = isDefaultKeyspace(given) ? DEFAULT_KEYSPACE : given;
@@ -211,6 +242,7 @@ async function changeLimit(
   const limit = size === 0 ? undefined : { bytes: size, whenFull };
   // No warning precedes the error of a change that must fail.
   await Client.runnerOf(client).expectFeature("sizeLimits", "a size limit");
+  if (redeliver !== undefined) await Client.runnerOf(client).expectFeature("receipts", "redelivery");
   if (limit !== undefined) {
     const doubts = [doubtAboutSize(options, size)];
     if (isHidden && change.whenFull === undefined)
@@ -229,8 +261,13 @@ async function changeLimit(
     }
   }
   await client.limitKeyspace(name, limit ?? null);
-  const { limit: _, usage: __, ...keyspace } = before ?? (await describeOne(client, name))!;
-  const changed = { ...keyspace, ...(limit && { limit }) };
+  if (redeliver !== undefined) await client.setRedelivery(name, redeliver);
+  const keyspace = before ?? (await describeOne(client, name))!;
+  return changedReply({ ...keyspace, limit, redeliver: redeliver ?? keyspace.redeliver });
+}
+
+function changedReply({ limit, redeliver, usage: _, ...keyspace }: Described): Reply {
+  const changed = { ...keyspace, ...(limit && { limit }), ...(redeliver && { redeliver }) };
   return textReply(true, `changed ${describe(changed)}`, changed);
 }
 
@@ -245,10 +282,10 @@ function isConflicts(text: string): text is QuorumSettings["conflicts"] {
 }
 
 /** `sessions (quorum: read quorum, write quorum, lww)`, or `1 (raft, colocated, limit 2.0 GiB, evict)`. */
-function describe({ mode, name, quorum, colocated, limit }: Keyspace): string {
+function describe({ mode, name, quorum, colocated, limit, redeliver }: Keyspace): string {
   const settings =
     quorum === undefined
-      ? `${colocated ? ", colocated" : ""}${limit ? `, limit ${limitText(limit)}` : ""}`
+      ? `${colocated ? ", colocated" : ""}${redeliver ? ", redeliver" : ""}${limit ? `, limit ${limitText(limit)}` : ""}`
       : `: read ${quorum.read}, write ${quorum.write}, ${quorum.conflicts}${quorum.sloppy ? ", sloppy" : ""}`;
   return `${name} (${mode}${settings})`;
 }
@@ -256,11 +293,11 @@ function describe({ mode, name, quorum, colocated, limit }: Keyspace): string {
 /** All keyspaces, beginning with the default one. */
 async function describeAll(client: Client): Promise<readonly Described[]> {
   const [created, usages] = await Promise.all([client.listKeyspaces(), usageOrNone(client)]);
-  const byName = new Map(usages.map(({ name, limit, ...usage }) => [name, { limit, usage }]));
-  // The usage has the newest limit that any node knows, but needs the permission info.
-  const ofDefault = byName.get(DEFAULT_KEYSPACE);
-  const limit = ofDefault === undefined ? (await client.topology()).defaultLimit : ofDefault.limit;
-  const first = { id: keyspaceId(0), name: DEFAULT_KEYSPACE, mode: "raft", ...(limit && { limit }) } as const;
+  const byName = new Map(
+    usages.map(({ name, limit, redeliver, ...usage }) => [name, { limit, redeliver, usage }]),
+  );
+  // The usage has the newest options that any node knows, but needs the permission info.
+  const first = defaultKeyspace(byName.get(DEFAULT_KEYSPACE) ?? defaultOptionsOf(await client.topology()));
   return [first, ...created].map((keyspace) => {
     const usage = byName.get(keyspace.name)?.usage;
     return { ...keyspace, ...(usage && { usage }) };
@@ -303,9 +340,10 @@ function listReply(keyspaces: readonly Described[]): Reply {
         "when full",
         "evicted",
         "refused",
+        ...(keyspaces.some(({ redeliver }) => redeliver) ? ["options"] : []),
       ];
       const table = plainTable(head, look, { right: [1, 3, 4, 5, 7, 8] });
-      for (const row of rows) table.push(row);
+      for (const row of rows) table.push(head.map((_, column) => row[column] ?? "-"));
       return table.toString();
     },
     json: () => ({
@@ -315,7 +353,11 @@ function listReply(keyspaces: readonly Described[]): Reply {
   };
 }
 
-function rowOf({ name, mode, limit, usage }: Described, size: (bytes: number) => string): string[] {
+/** Only a keyspace with redelivery has a tenth column, because scripts may expect nine. */
+function rowOf(
+  { name, mode, limit, redeliver, usage }: Described,
+  size: (bytes: number) => string,
+): string[] {
   const database = name === DEFAULT_KEYSPACE ? "0" : isDatabase(name) ? name : "-";
   const sizes =
     usage === undefined ? ["-", "-"] : [marked(usage, `${usage.keys}`), marked(usage, size(usage.bytes))];
@@ -323,5 +365,5 @@ function rowOf({ name, mode, limit, usage }: Described, size: (bytes: number) =>
     limit === undefined
       ? ["-", "-", "-", "-"]
       : [size(limit.bytes), limit.whenFull, `${usage?.evictedKeys ?? "-"}`, `${usage?.refusedWrites ?? "-"}`];
-  return [name, database, mode, ...sizes, ...ofLimit];
+  return [name, database, mode, ...sizes, ...ofLimit, ...(redeliver ? ["redeliver"] : [])];
 }

@@ -46,6 +46,9 @@ test("changes are recorded with their result, and without passwords", () => {
   audit
     .watch(drop, ADMIN, sink)
     .reply(2, { kind: "error", error: "DENIED", message: "no", leader: undefined });
+  audit
+    .watch({ kind: "setRedelivery", id: undefined, isOn: true, forwarded: false }, ADMIN, sink)
+    .reply(3, done);
   expect(audit.watch({ kind: "ping" }, ADMIN, sink)).toBe(sink);
   audit.stop();
   // The next start goes on in the same file.
@@ -60,9 +63,10 @@ test("changes are recorded with their result, and without passwords", () => {
       result: "done",
     },
     { time, event: "dropKeyspace", ...ADMIN, details: { id: 3, name: "keyspace 3" }, result: "DENIED: no" },
+    { time, event: "setRedelivery", ...ADMIN, details: { isOn: true, name: "default" }, result: "done" },
     { time, event: "refused", ...ADMIN, details: {} },
   ]);
-  expect(replies).toHaveLength(2);
+  expect(replies).toHaveLength(3);
 });
 
 test("a full file is kept under another name, and the oldest one is replaced", () => {

@@ -37,6 +37,7 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
             drops: keyspaces.drops,
             live,
             ...(keyspaces.defaultLimit && { defaultLimit: keyspaces.defaultLimit }),
+            ...(keyspaces.defaultRedeliver && { defaultRedeliver: true }),
           },
           users,
           requirements,

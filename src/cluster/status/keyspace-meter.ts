@@ -10,7 +10,7 @@ import type { Keyspaces } from "../keyspaces.ts";
 
 export interface KeyspaceMeterDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
-  readonly keyspaces: Pick<Keyspaces, "metadata" | "limits" | "slotOf">;
+  readonly keyspaces: Pick<Keyspaces, "metadata" | "limits" | "redelivers" | "slotOf">;
   /** The data of the groups that this node leads. */
   readonly led: () => readonly GroupData[];
   readonly shards: () => number;
@@ -95,6 +95,7 @@ export class KeyspaceMeter {
     const isRefusing = refused !== undefined && this.#deps.clock.nowMs() - refused.atMs < REFUSING_MS;
     return {
       ...usage,
+      ...(this.#deps.keyspaces.redelivers(id) && { redeliver: true }),
       evictedKeys: this.#evicted.get(id) ?? 0,
       refusedWrites: refused?.count ?? 0,
       isRefusing,

@@ -145,14 +145,15 @@ function restoredKeyspaces(before: KeyspaceMetadata, catalog: Catalog): Keyspace
     return { ...keyspace, id: isUsed ? keyspaceId(next++) : keyspace.id, token: 0 };
   });
   live.sort((a, b) => a.id - b.id);
-  const { defaultLimit } = catalog;
-  const { defaultLimit: _, ...others } = before;
+  const { defaultLimit, defaultRedeliver } = catalog;
+  const { defaultLimit: _, defaultRedeliver: __, ...others } = before;
   return {
     ...others,
     version: before.version + 1,
     next: keyspaceId(next),
     live,
     ...(defaultLimit && { defaultLimit }),
+    ...(defaultRedeliver && { defaultRedeliver }),
   };
 }
 

@@ -161,6 +161,7 @@ function requirementOf(command: SystemCommand): FeatureLevel | undefined {
   if (command.kind === "raiseLevel") return command.to;
   if (command.kind === "bootstrap") return command.start?.featureLevel;
   if (command.kind === "admit" && command.replaces !== undefined) return levelOf("replacements");
+  if (command.kind === "createKeyspace" && command.redeliver) return levelOf("receipts");
   const usesToken = command.kind === "admit" && command.token !== undefined;
   const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
   return feature === undefined ? undefined : levelOf(feature);

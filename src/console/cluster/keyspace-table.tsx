@@ -13,6 +13,7 @@ const COLUMNS: readonly Column[] = [
   { name: "Limit", class: "number" },
   { name: "Evicted keys", class: "number" },
   { name: "Refused writes", class: "number" },
+  { name: "Redelivery" },
 ];
 
 /** Nodes of earlier versions report no sizes. */
@@ -24,7 +25,7 @@ export function KeyspaceTable({ status }: { readonly status: ClusterStatus }): J
       limit === undefined
         ? [NONE, NONE, NONE]
         : [limitText(limit), count(usage.evictedKeys), count(usage.refusedWrites)];
-    return { key: name, cells: [name, ...sizes, ...ofLimit] };
+    return { key: name, cells: [name, ...sizes, ...ofLimit, usage.redeliver ? "on" : "off"] };
   });
   if (rows.length === 0) return null;
   return (

@@ -54,6 +54,7 @@ export type KeyspaceCommand =
       /** Of a leaderless keyspace. */
       readonly quorum?: QuorumSettings | undefined;
       readonly colocated?: boolean | undefined;
+      readonly redeliver?: boolean | undefined;
     }
   /** No effect if the keyspace does not exist. */
   | { readonly kind: "dropKeyspace"; readonly id: KeyspaceId }
@@ -115,11 +116,18 @@ export function faultOfKeyspace({ live }: KeyspaceMetadata, name: string): strin
 export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceCommand): KeyspaceMetadata {
   const { version, next, drops, live } = metadata;
   if (command.kind === "createKeyspace") {
-    const { name, quorum, colocated, token } = command;
+    const { name, quorum, colocated, redeliver, token } = command;
     if (faultOfKeyspace(metadata, name) !== undefined) return metadata;
     const fact: KeyspaceFact =
       quorum === undefined
-        ? { id: next, name, mode: "raft", token, ...(colocated ? { colocated } : {}) }
+        ? {
+            id: next,
+            name,
+            mode: "raft",
+            token,
+            ...(colocated && { colocated }),
+            ...(redeliver && { redeliver }),
+          }
         : { id: next, name, mode: "quorum", quorum, token };
     return { ...metadata, version: version + 1, next: keyspaceId(next + 1), live: [...live, fact] };
   }

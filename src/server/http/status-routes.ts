@@ -3,8 +3,9 @@
  * overview.
  */
 
+import { defaultKeyspace } from "../../../protocol/client/keyspaces.ts";
 import { locateSlot } from "../../../protocol/client/slot-location.ts";
-import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { defaultOptionsOf } from "../../../protocol/client/topology.ts";
 import { ASK_TOPOLOGY } from "../../../protocol/messages.ts";
 import { slotOf, slotOfKeyspace } from "../../../protocol/slots.ts";
 import { overviewOf } from "../../health/overview.ts";
@@ -56,7 +57,8 @@ export const STATUS_ROUTES: readonly Route[] = [
         { kind: "listKeyspaces", consistency, forwarded: false },
         "keyspaces",
       );
-      return exchange.json({ keyspaces: [{ id: 0, name: DEFAULT_KEYSPACE, mode: "raft" }, ...keyspaces] });
+      const { topology } = await exchange.execute({ ...ASK_TOPOLOGY }, "topology");
+      return exchange.json({ keyspaces: [defaultKeyspace(defaultOptionsOf(topology)), ...keyspaces] });
     },
   },
   {

@@ -326,6 +326,15 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     forwarded: fc.boolean(),
   }),
   fc.record({
+    kind: fc.constant("createKeyspace" as const),
+    name: fc.constant("jobs"),
+    mode: fc.constant("raft" as const),
+    token: wholeNumber,
+    forwarded: fc.boolean(),
+    colocated: fc.boolean(),
+    redeliver: fc.constant(true),
+  }),
+  fc.record({
     kind: fc.constant("dropKeyspace" as const),
     id: fc.constantFrom(1, 240, 2 ** 32 - 1).map(keyspaceId),
     forwarded: fc.boolean(),

@@ -1,0 +1,220 @@
+/** The keyspace option `redeliver`: how it is set, shown, saved and restored. */
+
+import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { keyspaceId } from "../../protocol/ids.ts";
+import { type Client, connect } from "../../src/client/client.ts";
+import { RELEASES, releasedSources } from "../compatibility/earlier-release.ts";
+import { TestStore } from "../support/backups.ts";
+import { cli } from "../support/cli.ts";
+import { CommandProcess } from "../support/command-process.ts";
+import { eventually } from "../support/eventually.ts";
+import { codeOf } from "../support/outcome.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
+
+setDefaultTimeout(120_000);
+
+const LEVEL_5 = { program: { version: "0.5.0", featureLevel: 5 } };
+const NOTHING_TO_REDELIVER = "a leaderless keyspace has no lists or sorted sets";
+
+interface Cluster {
+  readonly nodes: readonly MemoryNode[];
+  readonly addresses: readonly string[];
+  readonly admin: Client;
+  flotilla(line: string): ReturnType<typeof cli>;
+  /** The names of the keyspaces with the option, according to `keyspace list --json`. */
+  redelivering(): Promise<string[]>;
+}
+
+const clusters: Cluster[] = [];
+afterEach(async () => {
+  for (const { admin, nodes } of clusters.splice(0)) {
+    admin.close();
+    await Promise.all(nodes.map(({ node }) => node.stop()));
+  }
+});
+
+async function start(count = 1, options: MemoryNodeOptions = {}): Promise<Cluster> {
+  const nodes = await startMemoryNodes(count, { shards: 2, groups: 1, ...options });
+  const addresses = nodes.map(({ port }) => `127.0.0.1:${port}`);
+  const flotilla = (line: string) => cli(addresses, ...line.split(" "));
+  const redelivering = async (): Promise<string[]> => {
+    const { keyspaces } = JSON.parse((await flotilla("keyspace list --json")).output);
+    return (keyspaces as { name: string; redeliver?: boolean }[]).flatMap((it) =>
+      it.redeliver ? it.name : [],
+    );
+  };
+  clusters.push({ nodes, addresses, admin: await connect({ addresses }), flotilla, redelivering });
+  return clusters.at(-1)!;
+}
+
+test("every node learns of each change", async () => {
+  const { admin, nodes } = await start(3);
+  const { id } = await admin.createKeyspace("jobs", { redeliver: true });
+  const other = await admin.createKeyspace("other");
+  const allKnow = (...expected: boolean[]) =>
+    eventually(`all nodes know ${expected}`, 30_000, () =>
+      nodes.every(({ node }) =>
+        [undefined, id, other.id].every((it, i) => node.components!.keyspaces.redelivers(it) === expected[i]),
+      ),
+    );
+  await allKnow(false, true, false);
+  await admin.setRedelivery("0", true);
+  await admin.setRedelivery("jobs", false);
+  await allKnow(true, false, false);
+  await admin.setRedelivery("default", false);
+  await admin.setRedelivery("other", true);
+  await allKnow(false, false, true);
+});
+
+test.each([
+  ["0", "default (raft"],
+  ["7", "7 (raft, colocated"],
+])("keyspace change %s keeps the options that are left out", async (name, subject) => {
+  const { flotilla } = await start();
+  const limit = ", limit 1.0 MiB, refuse";
+  for (const [line, expected] of [
+    [`change ${name} --redeliver`, `changed ${subject}, redeliver`],
+    [`change ${name} --max-size 1mb`, `changed ${subject}, redeliver${limit}`],
+    [`change ${name} --max-size 1mb --no-redeliver`, `changed ${subject}${limit}`],
+    [`show ${name}`, `${subject}${limit}`],
+    [`change ${name} --redeliver`, `changed ${subject}, redeliver${limit}`],
+    [`change ${name} --no-redeliver`, `changed ${subject}${limit}`],
+    [`show ${name}`, `${subject}${limit}`],
+  ])
+    expect((await flotilla(`keyspace ${line}`)).output).toBe(`${expected})\n`);
+});
+
+test("create sets the option, and lists show it, also without the permission info", async () => {
+  const { admin, flotilla, redelivering } = await start();
+  expect((await flotilla("keyspace create 5 --redeliver")).output).toBe(
+    "created 5 (raft, colocated, redeliver)\n",
+  );
+  expect((await flotilla("keyspace create jobs --redeliver")).output).toBe(
+    "created jobs (raft, redeliver)\n",
+  );
+  expect((await flotilla("keyspace create plain --no-redeliver")).output).toBe("created plain (raft)\n");
+  await admin.setRedelivery("0", true);
+  const lines = (await flotilla("keyspace list")).output.trimEnd().split("\n");
+  expect(lines.map((line) => line.split(" ").slice(9))).toEqual([
+    ["redeliver"],
+    ["redeliver"],
+    ["redeliver"],
+    [],
+  ]);
+  expect(await redelivering()).toEqual(["default", "5", "jobs"]);
+  await admin.setUser("default", ["-info"]);
+  expect((await flotilla("keyspace list")).output).toStartWith("default 0 raft - - - - - - redeliver\n");
+  expect(await redelivering()).toEqual(["default", "5", "jobs"]);
+});
+
+test("only a user who manages a keyspace can set the option", async () => {
+  const { admin, addresses, redelivering } = await start();
+  await admin.setUser("worker", ["on", ">secret", "+select", "~*"]);
+  await admin.setUser("manager", ["on", ">secret", "+manage|keyspaces", "resetkeyspaces", "keyspace=1"]);
+  const codes = [];
+  for (const user of ["worker", "manager"]) {
+    const client = await connect({ addresses, user, password: "secret" });
+    codes.push(await codeOf(client.createKeyspace("2", { colocated: true, redeliver: true })));
+    codes.push(await codeOf(client.setRedelivery("0", true)), await codeOf(client.setRedelivery("1", true)));
+    client.close();
+  }
+  expect(codes.slice(0, -1)).toEqual(Array(5).fill("DENIED notDone"));
+  expect(await redelivering()).toEqual(["1"]);
+});
+
+test("wrong uses are refused with their cause, and change nothing", async () => {
+  const { admin, flotilla, redelivering } = await start();
+  await admin.createKeyspace("carts", { mode: "quorum" });
+  for (const [line, cause] of [
+    ["change carts --redeliver", NOTHING_TO_REDELIVER],
+    ["change carts --read one --redeliver", NOTHING_TO_REDELIVER],
+    ["create other --mode quorum --redeliver", NOTHING_TO_REDELIVER],
+    ["change 1 --redeliver --no-redeliver", "either --redeliver or --no-redeliver"],
+    ["change 1 --no-redeliver --redeliver", "either --redeliver or --no-redeliver"],
+    ["change typo --redeliver", "no keyspace"],
+    ["list --no-redeliver", "keyspace list takes no --no-redeliver"],
+  ])
+    expect((await flotilla(`keyspace ${line}`)).errors).toContain(cause!);
+  const creation = admin.createKeyspace("other", { mode: "quorum", redeliver: true });
+  expect(await codeOf(creation)).toBe("BAD_REQUEST notDone");
+  expect([await redelivering(), (await admin.listKeyspaces()).length]).toEqual([[], 1]);
+});
+
+test("feature level 5 refuses the option before anything changes", async () => {
+  const { admin, flotilla, nodes } = await start(1, LEVEL_5);
+  for (const line of ["change 1", "change 1 --max-size 1mb", "create jobs"]) {
+    const { errors } = await flotilla(`keyspace ${line} --redeliver`);
+    expect(errors).toContain("redelivery needs feature level 6: upgrade all nodes");
+  }
+  const catalog = { shards: 2, isPinned: false, nextKeyspace: keyspaceId(2), users: [], libraries: [] };
+  const restore = { kind: "changeRestore", action: "begin", token: 1 } as const;
+  const jobs = { name: "jobs", mode: "raft", redeliver: true } as const;
+  for (const request of [
+    { kind: "setRedelivery", id: undefined, isOn: true },
+    { kind: "createKeyspace", ...jobs, token: 1 },
+    { ...restore, catalog: { ...catalog, keyspaces: [], defaultRedeliver: true } },
+    { ...restore, catalog: { ...catalog, keyspaces: [{ ...jobs, id: keyspaceId(1) }] } },
+  ] as const) {
+    const response = await nodes[0]!.handler.send({ ...request, forwarded: false }, "error");
+    expect(response.message).toContain("feature level 6");
+  }
+  expect(await admin.listKeyspaces()).toEqual([]);
+});
+
+test("a restore keeps the option, or warns if the cluster's feature level lacks it", async () => {
+  using store = new TestStore();
+  const [source, copy, old] = [await start(), await start(), await start(1, LEVEL_5)];
+  await source.admin.setRedelivery("0", true);
+  await source.admin.setRedelivery("1", true);
+  await (await source.admin.keyspace("1")).put("key", "value");
+  expect((await source.flotilla(`backup ${store.location}`)).code).toBe(0);
+  for (const [target, names] of [
+    [copy, ["default", "1"]],
+    [old, []],
+  ] as const) {
+    const { errors } = await target.flotilla(`restore ${store.location}`);
+    expect(errors.includes("lose the option --redeliver")).toBe(target === old);
+    expect(await target.redelivering()).toEqual([...names]);
+    expect(await (await target.admin.keyspace("1")).getText("key")).toBe("value");
+  }
+  await source.admin.dropKeyspace("1");
+  expect((await source.flotilla(`--keyspace 1 restore ${store.location} --prefix k --yes`)).code).toBe(0);
+  expect(await source.redelivering()).toEqual(["default", "1"]);
+});
+
+const RELEASED = await releasedSources(RELEASES);
+
+test.each(RELEASED)("the client of $version reads metadata that has the option", async ({ root }) => {
+  const { addresses, admin } = await start();
+  await admin.setRedelivery("0", true);
+  await admin.createKeyspace("jobs", { redeliver: true });
+  const released: { connect: typeof connect } = await import(join(root, "src/client/client.ts"));
+  const client = await released.connect({ addresses });
+  using _ = { [Symbol.dispose]: () => client.close() };
+  expect(await client.listKeyspaces()).toEqual([{ id: keyspaceId(1), name: "jobs", mode: "raft" }]);
+  expect((await client.topology()).shards).toHaveLength(2);
+  expect((await client.status()).nodes).toHaveLength(1);
+});
+
+test.each(RELEASED.filter(({ version }) => version === "0.5.0"))(
+  "$version keeps the option when it changes a limit, and restores a backup that has it",
+  async ({ root }) => {
+    using store = new TestStore();
+    const released = async ({ addresses }: Cluster, line: string): Promise<void> => {
+      const program = [process.execPath, join(root, "src/bin/cli.ts"), "--addr", addresses.join()];
+      const running = new CommandProcess([...program, ...line.split(" ")], store.location);
+      expect(await running.exitCode(), running.err).toBe(0);
+    };
+    const source = await start();
+    await source.admin.setRedelivery("0", true);
+    await source.admin.createKeyspace("jobs", { redeliver: true });
+    await (await source.admin.keyspace("jobs")).put("key", "value");
+    for (const name of ["0", "jobs"]) await released(source, `keyspace change ${name} --max-size 1gb`);
+    expect(await source.redelivering()).toEqual(["default", "jobs"]);
+    expect((await source.flotilla(`backup ${store.location}`)).code).toBe(0);
+    const old = await start(1, LEVEL_5);
+    await released(old, `restore ${store.location}`);
+    expect(await (await old.admin.keyspace("jobs")).getText("key")).toBe("value");
+  },
+);
