@@ -51,6 +51,8 @@ export interface Ticket {
    * The client's place in the queue of blocked clients, as assigned by the leader; 0 at the first attempt.
    */
   readonly order: number;
+  /** Set if a pop must store a receipt with this id. Needs feature level 6. */
+  readonly receipt?: string | undefined;
 }
 
 /**
@@ -160,10 +162,11 @@ export function encodePipeline(
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
   else {
-    scratch.arrayHeader(3);
+    scratch.arrayHeader(ticket.receipt === undefined ? 3 : 4);
     scratch.text(ticket.node);
     scratch.uint(ticket.client);
     scratch.uint(ticket.order);
+    if (ticket.receipt !== undefined) scratch.text(ticket.receipt);
   }
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
@@ -267,9 +270,15 @@ export function decodeResult(bytes: Uint8Array): CallResult {
 }
 
 function readTicket(reader: CborReader): Ticket {
-  const node = reader.arrayHeader() === 3 ? reader.text() : "";
+  const items = reader.arrayHeader();
+  const node = items === 3 || items === 4 ? reader.text() : "";
   if (!isNodeId(node)) return reader.refuse("an invalid ticket");
-  return { node, client: reader.uint(), order: reader.uint() };
+  return {
+    node,
+    client: reader.uint(),
+    order: reader.uint(),
+    receipt: items === 4 ? reader.text() : undefined,
+  };
 }
 
 export function watchList({ watched }: MultiBlock): Uint8Array[] {

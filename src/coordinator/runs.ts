@@ -2,7 +2,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { NO_ROOM_YET } from "../../protocol/client/participant-requests.ts";
 import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
-import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
+import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
@@ -14,6 +14,7 @@ import { copiedValue } from "../data/responses.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { KeyLayout } from "../replica/group-scope.ts";
+import { holdsReceipts } from "../replica/state/hidden-keyspaces.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { loggedBytesOf } from "../replica/write/compact-mutations.ts";
 import { needsRoom } from "../replica/write/group-write.ts";
@@ -85,6 +86,11 @@ const CHARACTER_BYTES = 3;
  * this leaves room for the requests before it.
  */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
+/**
+ * The same for a pop with a receipt, which must be able to take the largest element. Half of these bytes are
+ * the response, which is not sent to the participants. The whole batch still fits into one log entry.
+ */
+const POP_BYTES_MAX = 2 * VALUE_BYTES_MAX + 256 * 1024;
 
 const scratch = new ByteWriter();
 
@@ -321,7 +327,7 @@ export class Runs {
 
   /**
    * Estimates how many bytes the current request adds to the commit. Throws `TransactionAborted` if they
-   * exceed `RUN_BYTES_MAX`.
+   * exceed the limit.
    */
   #measure(response: WriteResponse | undefined, { waits }: Trial): number {
     const mutations = this.#transaction.mutations();
@@ -331,8 +337,12 @@ export class Runs {
       (sum, mutation) => sum + MUTATION_BYTES + loggedBytesOf(mutation),
       otherBytes,
     );
-    if (estimate > RUN_BYTES_MAX && otherBytes + encodeMutations(scratch, mutations).length > RUN_BYTES_MAX)
-      throw transactionTooLarge(CALL_BYTES_MAX);
+    if (estimate <= RUN_BYTES_MAX) return estimate;
+    const { length } = encodeMutations(scratch, mutations);
+    const bytesMax = mutations.some(({ keyspace }) => holdsReceipts(keyspace))
+      ? POP_BYTES_MAX
+      : RUN_BYTES_MAX;
+    if (length > RUN_BYTES_MAX || otherBytes + length > bytesMax) throw transactionTooLarge(CALL_BYTES_MAX);
     return estimate;
   }
 }

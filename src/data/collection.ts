@@ -85,6 +85,11 @@ export class Collection {
     return this.tree.root.size + pageBytesOf(this.#pages.usage);
   }
 
+  /** The deadline of the key in log time, or 0 for none. */
+  get deadline(): number {
+    return this.#decoded.deadline;
+  }
+
   get work(): Work {
     return this.#transaction.work;
   }

@@ -4,6 +4,8 @@ import { NO_BYTES } from "./tree/page.ts";
 
 export type ListEnd = "left" | "right";
 
+export const PUSH_EVENTS = { left: "lpush", right: "rpush" } as const;
+
 /** A list is a positional tree whose values are the elements. See `Collection.open`. */
 export function openList(transaction: Transaction, key: Uint8Array): Collection | undefined {
   return Collection.open(transaction, key, "list");

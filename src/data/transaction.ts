@@ -13,6 +13,7 @@ import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
+import type { Settlement } from "./receipts.ts";
 import type { KeptPages } from "./tree/kept-pages.ts";
 import type { Work } from "./work-meter.ts";
 
@@ -112,6 +113,11 @@ export interface Transaction extends PageStore {
    * `wallMs` does not change.
    */
   ignoreDeadlines(isOn: boolean): void;
+
+  /** Stores a row of a receipt (`receipts.ts`). The row counts toward no size limit. */
+  putReceipt(shard: ShardId, name: Uint8Array, row: Uint8Array): void;
+  /** Settles a row of a receipt. Returns `false` if there is no such row. */
+  settleReceipt(shard: ShardId, name: Uint8Array, settlement: Settlement): boolean;
 
   /**
    * Returns the decoded collection if the leader has cached it in an earlier command and it has not expired.

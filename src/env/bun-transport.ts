@@ -212,8 +212,8 @@ class BunConnection implements Connection, SocketOwner {
       return;
     }
     const taken = this.#socket.write(bytes);
-    // `write` returns -1 if the connection is gone. Its close event will follow.
-    if (taken >= 0 && taken < bytes.length) this.#queue.push(bytes, taken);
+    // `write` returns -1 if the connection is gone. Until its close event, the bytes must count as not taken.
+    if (taken < bytes.length) this.#queue.push(bytes, Math.max(0, taken));
   }
 
   pause(): void {

@@ -58,6 +58,8 @@ export interface ConnectionProtocol {
   handleNext(): boolean;
   /** Dispatches the requests that `handleNext` has queued. Called when no further request can be handled. */
   sendQueued?(): void;
+  /** Called after the output was handed to the socket, which may have queued a part of it. */
+  sent?(): void;
   /** Starts the reads that were put off, for example because the output was full, as far as there is room. */
   retryReads(): void;
   /**
@@ -426,5 +428,6 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     if (this.#connection.queuedBytes > this.#limits.replyBytesMax) {
       this.disconnect(this.#backpressure.verdict() ?? "too many bytes of replies wait to be read");
     }
+    this.#protocol.sent?.();
   }
 }

@@ -36,6 +36,8 @@ export interface Blocking {
   readonly mayBlock: boolean;
   /** Whether the command has blocked before. It then keeps waiting for a key of another type. */
   readonly isRetry: boolean;
+  /** Set if a pop must store a receipt with this id (`src/data/receipts.ts`). */
+  readonly receipt: string | undefined;
   /** Makes the client wait, if `mayBlock`. The command must then write its reply for a timeout. */
   block(wait: Wait): void;
 }

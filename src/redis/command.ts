@@ -84,6 +84,11 @@ export interface CommandRow {
    */
   readonly mayBlock?: (args: Arguments) => boolean;
   /**
+   * The command is a blocking pop, which stores a receipt in a keyspace with redelivery. If it takes
+   * anything, its reply is an array that begins with the key.
+   */
+  readonly storesReceipt?: true;
+  /**
    * Locates the elements among the arguments, so that their pages can be fetched from the disk together.
    * `HSET key f v f v` returns `[2, 2]`: the first element is at index 2, and each has 2 arguments.
    */

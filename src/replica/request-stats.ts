@@ -1,6 +1,7 @@
 import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
 import type { LatencyStatus } from "../../protocol/messages.ts";
 import { WindowedLatency } from "./windowed-latency.ts";
+import { ReturnStats } from "./write/receipt-returns.ts";
 
 /** The reported latencies cover the current window of this length and the previous one. */
 const WINDOW_MS = 30_000;
@@ -21,6 +22,7 @@ export class RequestStats {
     ErrorName,
     number
   >;
+  readonly returns = new ReturnStats();
   readonly readLatency = new WindowedLatency();
   readonly writeLatency = new WindowedLatency();
   #windowStartedMs = 0;

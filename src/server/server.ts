@@ -241,6 +241,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     if (this.#phase === "serving") {
       this.#listener?.close();
       this.#enterPhase("stopping");
+      this.#redis.settlements.onIdle = () => this.#advanceStop();
       for (const [connection, owner] of [...this.#connections]) {
         if (!this.#isPeer(connection)) owner.stop();
       }
@@ -412,6 +413,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     this.sampler.tick(nowMs);
     this.#redis.sentinel.sweep();
     if (this.#phase === "serving") this.#feed.sweep();
+    else if (isLate) this.#advanceStop();
   }
 
   /**
@@ -447,10 +449,18 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   /**
    * Moves to the next phase of stopping once the current one is done. Peers stay connected until the last
-   * client has left, because requests in flight may need them.
+   * client has left, because requests in flight may need them. So may the confirmations of receipts, without
+   * which the last popped elements would be delivered twice.
    */
   #advanceStop(): void {
-    if (this.#phase === "stopping" && [...this.#connections.keys()].every((it) => this.#isPeer(it))) {
+    const { settlements } = this.#redis;
+    const isSettled = settlements.isIdle || this.#parts.env.clock.nowMs() >= this.#deadlineMs;
+    if (
+      this.#phase === "stopping" &&
+      isSettled &&
+      [...this.#connections.keys()].every((it) => this.#isPeer(it))
+    ) {
+      settlements.stop();
       this.#enterPhase("leaving");
       for (const owner of [...this.#connections.values()]) owner.stop();
     }

@@ -215,6 +215,7 @@ export class ReplicaFactory {
     const writes = {
       ...commands,
       limits: sizeLimits,
+      returnStats: this.#deps.stats.returns,
       log: env.log,
       restore: () => membership.metadata.restore,
     };

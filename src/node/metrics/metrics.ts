@@ -13,6 +13,7 @@ import { clusterMetrics } from "./cluster-metrics.ts";
 import { keyspaceMetrics } from "./keyspace-metrics.ts";
 import { processMetrics } from "./process-metrics.ts";
 import { ElectionCounter, raftMetrics } from "./raft-metrics.ts";
+import { receiptMetrics } from "./receipt-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { storageMetrics } from "./storage-metrics.ts";
 import { transactionMetrics } from "./transaction-metrics.ts";
@@ -44,7 +45,7 @@ export class Metrics {
     for (const read of [
       () => storageMetrics(status, components),
       () => [...processMetrics(status, services, components), ...requestMetrics(status, services)],
-      () => keyspaceMetrics(status),
+      () => [...keyspaceMetrics(status), ...receiptMetrics(host, services.stats.returns)],
       () => clusterMetrics(status, membership, isUp),
       () => raftMetrics(status, membership, isUp, this.#elections),
       () => transactionMetrics(status, components.coordinator.stats),

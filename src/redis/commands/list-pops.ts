@@ -4,11 +4,15 @@ import {
   createList,
   type ListEnd,
   openList,
+  PUSH_EVENTS,
   popElement,
   pushElement,
   removeElements,
 } from "../../data/list.ts";
+import { storeReceipt } from "../../data/receipts.ts";
+import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import type { Cursor } from "../../data/tree/cursor.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { type Blocking, firstReadyKey, parseTimeout } from "../blocking.ts";
@@ -25,7 +29,6 @@ import {
   parseMultiPop,
   writeEach,
 } from "./collection-parts.ts";
-import { PUSH_EVENTS } from "./lists.ts";
 
 const TAKE = ["RW", "access", "delete"];
 const MOVE_KEYS = [keyAt(1, ...TAKE), keyAt(2, "RW", "insert")];
@@ -54,6 +57,7 @@ export const LIST_POP_COMMANDS = collectionCommands("list", "list", [
     keys: [keysCountedAt(2, ...TAKE)],
     summary: "Like LMPOP, but waits for an element.",
     syntax: "timeout:double numkeys:integer key ... (LEFT | RIGHT) [COUNT count:integer]",
+    storesReceipt: true,
     execute: multiPop(true),
     howToDivide: LOWER_COUNT,
   },
@@ -134,12 +138,13 @@ function blockingPop(name: string, end: ListEnd, summary: string): CollectionRow
     keys: [{ first: 1, last: -2, step: 1, flags: TAKE }],
     summary,
     syntax: "key ... timeout:double",
+    storesReceipt: true,
     execute: (transaction, args, reply, blocking) => {
       const key = firstReadyKey(transaction, args.slice(1, -1), "list", blocking, parseTimeout(args.at(-1)!));
       if (key === undefined) return reply.nullArray();
       reply.arrayHeader(2);
       reply.bulk(key);
-      popOne(openList(transaction, key)!, end, reply);
+      popOne(openForPop(transaction, key, end, 1, blocking), end, reply);
     },
   };
 }
@@ -157,8 +162,37 @@ function multiPop(blocks: boolean): Execute {
     if (key === undefined) return reply.nullArray();
     reply.arrayHeader(2);
     reply.bulk(key);
-    return popSeveral(openList(transaction, key)!, end, count, reply);
+    return popSeveral(openForPop(transaction, key, end, count, blocking), end, count, reply);
   };
+}
+
+/** Opens a list that exists. If the pop needs a receipt, stores one for the `count` elements at `end`. */
+function openForPop(
+  transaction: Transaction,
+  key: Uint8Array,
+  end: ListEnd,
+  count: number,
+  { receipt }: Blocking,
+): Collection {
+  const list = openList(transaction, key)!;
+  if (receipt !== undefined)
+    storeReceipt(
+      transaction,
+      receipt,
+      { key, deadline: list.deadline, source: end },
+      elementsAt(list, end, count),
+    );
+  return list;
+}
+
+function* elementsAt(list: Collection, end: ListEnd, count: number): Generator<ScoredMember, void> {
+  for (const cursor = cursorAt(list, end, count); cursor.next(); ) yield { member: cursor.value(), score: 0 };
+}
+
+/** Iterates over at most `countMax` elements, in the order in which they are popped. */
+function cursorAt({ tree }: Collection, end: ListEnd, countMax: number): Cursor {
+  const count = Math.min(countMax, tree.size);
+  return end === "left" ? tree.range(0, count) : tree.range(tree.size - count, tree.size, true);
 }
 
 function popOne(list: Collection, end: ListEnd, reply: Reply): void {
@@ -167,11 +201,10 @@ function popOne(list: Collection, end: ListEnd, reply: Reply): void {
 }
 
 function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Reply): Resumable {
-  const { size } = list.tree;
-  const count = Math.min(countMax, size);
+  const count = Math.min(countMax, list.tree.size);
   reply.arrayHeader(count);
   if (count === 0) return;
-  const cursor = end === "left" ? list.tree.range(0, count) : list.tree.range(size - count, size, true);
+  const cursor = cursorAt(list, end, count);
   yield* writeEach(cursor, () => cursor.writeValue(reply));
   removeElements(list, end, count);
   list.save(POP_EVENTS[end]);

@@ -7,6 +7,7 @@ import {
   insertElement,
   type ListEnd,
   openList,
+  PUSH_EVENTS,
   pushElement,
   removeElements,
 } from "../../data/list.ts";
@@ -29,8 +30,6 @@ import {
 const READ = [keyAt(1, "RO", "access")];
 const DELETE = [keyAt(1, "RW", "delete")];
 const INSERT = [keyAt(1, "RW", "insert")];
-
-export const PUSH_EVENTS = { left: "lpush", right: "rpush" } as const;
 
 export const LIST_COMMANDS = collectionCommands("list", "list", [
   push("lpush", "left", "Prepends elements to a list, and returns its length."),

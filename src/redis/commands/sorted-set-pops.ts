@@ -1,6 +1,9 @@
 /** The commands that take the lowest or highest members of sorted sets, and their blocking forms. */
+
+import { storeReceipt } from "../../data/receipts.ts";
 import { openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
-import { firstReadyKey, parseTimeout } from "../blocking.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { type Blocking, firstReadyKey, parseTimeout } from "../blocking.ts";
 import type { Execute, Resumable } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysCountedAt } from "../key-specs.ts";
@@ -41,6 +44,7 @@ export const SORTED_SET_POP_COMMANDS = collectionCommands("sorted-set", "sorteds
     keys: [keysCountedAt(2, ...TAKE)],
     summary: "Like ZMPOP, but waits for a member.",
     syntax: "timeout:double numkeys:integer key ... (MIN | MAX) [COUNT count:integer]",
+    storesReceipt: true,
     execute: multiPop(true),
     howToDivide: LOWER_COUNT,
   },
@@ -74,10 +78,11 @@ function blockingPop(end: End, summary: string): CollectionRow {
     keys: [{ first: 1, last: -2, step: 1, flags: TAKE }],
     summary,
     syntax: "key ... timeout:double",
+    storesReceipt: true,
     execute: (transaction, args, reply, blocking) => {
       const key = firstReadyKey(transaction, args.slice(1, -1), "zset", blocking, parseTimeout(args.at(-1)!));
       if (key === undefined) return reply.nullArray();
-      const set = openSortedSet(transaction, key)!;
+      const set = openForPop(transaction, key, end, 1, blocking);
       const { member, score } = set.entryAt(end === "min" ? 0 : set.size - 1);
       set.delete(member);
       set.collection.save(`zpop${end}`);
@@ -97,8 +102,26 @@ function multiPop(blocks: boolean): Execute {
     if (key === undefined) return reply.nullArray();
     reply.arrayHeader(2);
     reply.bulk(key);
-    return popSeveral(openSortedSet(transaction, key)!, end, count, reply, "paired");
+    return popSeveral(openForPop(transaction, key, end, count, blocking), end, count, reply, "paired");
   };
+}
+
+/**
+ * Opens a sorted set that exists. If the pop needs a receipt, stores one for the `count` members at `end`.
+ */
+function openForPop(
+  transaction: Transaction,
+  key: Uint8Array,
+  end: End,
+  count: number,
+  { receipt }: Blocking,
+): SortedSet {
+  const set = openSortedSet(transaction, key)!;
+  if (receipt === undefined) return set;
+  const members =
+    end === "min" ? set.entries(0, Math.min(count, set.size)) : set.entries(Math.max(0, set.size - count));
+  storeReceipt(transaction, receipt, { key, deadline: set.collection.deadline, source: "zset" }, members);
+  return set;
 }
 
 function* popSeveral(

@@ -248,6 +248,10 @@ export class Execution implements Environment, ScriptCaller {
     return this.mayBlock && this.#input.pipeline.ticket!.order !== 0;
   }
 
+  get receipt(): string | undefined {
+    return this.mayBlock ? this.#input.pipeline.ticket!.receipt : undefined;
+  }
+
   block(wait: Wait): void {
     if (this.mayBlock) this.wait = wait;
   }

@@ -4,7 +4,7 @@ import { endOf } from "../../data/field-expiry.ts";
 import { EVICTED, FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { GroupData } from "../state/group-data.ts";
-import { MARK_KEYSPACE } from "../state/import-mark.ts";
+import { isHidden } from "../state/hidden-keyspaces.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
@@ -41,7 +41,7 @@ export function keyEventReader(
     const events: KeyEvent[] = [];
     const isNew = observer.wantsNewKeys ? newKeyDetector(data, timeMs) : undefined;
     for (const mutation of mutations) {
-      if (mutation.keyspace === MARK_KEYSPACE) continue;
+      if (isHidden(mutation.keyspace)) continue;
       expiring.committed(mutation, revision === 0);
       const { shard, keyspace } = mutation;
       if (isKeyMutation(mutation)) {

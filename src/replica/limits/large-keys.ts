@@ -2,6 +2,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { storedBytesOf } from "../../data/collection-header.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import { isHidden } from "../state/hidden-keyspaces.ts";
 
 export interface ShardKey {
   readonly shard: ShardId;
@@ -43,7 +44,7 @@ export class LargeKeys {
     let pageBytes = 0;
     for (const mutation of mutations) {
       if (mutation.kind === "putPage") pageBytes += mutation.value.length;
-      if (mutation.kind !== "put" && mutation.kind !== "splice") continue;
+      if ((mutation.kind !== "put" && mutation.kind !== "splice") || isHidden(mutation.keyspace)) continue;
       const { shard, key, value } = mutation;
       if (pageBytes > 0) this.met(shard, key, pageBytes);
       const bytes =

@@ -42,6 +42,7 @@ import { NO_EVENT } from "../../data/transaction.ts";
 import type { Log } from "../../env/env.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
+import { holdsReceipts, ownerOf } from "../state/hidden-keyspaces.ts";
 import { hasImportMark, MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
@@ -157,9 +158,11 @@ export class Participant {
       own.filter(({ keyspace }) => keyspace === MARK_KEYSPACE).map(({ shard }) => shard),
     );
     const ownWaits = waits.filter(({ shard }) => due.has(shard));
-    for (const [keyspace, first] of new Map([...ownWaits, ...own].map((part) => [part.keyspace, part]))) {
+    // Receipts stay among the mutations of their keyspace, because a `clear` deletes only the earlier ones.
+    const firsts = new Map([...ownWaits, ...own].map((part) => [ownerOf(part.keyspace), part]));
+    for (const [keyspace, first] of firsts) {
       if (this.#deps.machine.gate.validate(keyspace) !== undefined) continue;
-      const changes = own.filter((mutation) => mutation.keyspace === keyspace);
+      const changes = own.filter((mutation) => ownerOf(mutation.keyspace) === keyspace);
       if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict });
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
@@ -243,7 +246,8 @@ export class Participant {
     const isLocked = (mutation: Mutation): boolean => {
       const { kind, shard, keyspace } = mutation;
       if (!locks.isHeldBy(shard, id)) return false;
-      if (isKeyMutation(mutation)) return locks.hasKey(shard, keyspace, mutation.key);
+      if (isKeyMutation(mutation))
+        return holdsReceipts(keyspace) || locks.hasKey(shard, keyspace, mutation.key);
       return kind !== "clear" || locks.hasAllKeys(shard, keyspace);
     };
     const lost = new Set(mutations.filter((mutation) => !isLocked(mutation)).map(({ shard }) => shard));

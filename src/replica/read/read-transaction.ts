@@ -186,6 +186,8 @@ export class ReadTransaction implements Transaction {
   readonly importMark = refuseWrite;
   readonly setImportMark = refuseWrite;
   readonly ignoreDeadlines = refuseWrite;
+  readonly putReceipt = refuseWrite;
+  readonly settleReceipt = refuseWrite;
 
   // Reads must not see pending writes, so they do not use the leader's cache of decoded collections.
   findKept(): undefined {}

@@ -2,6 +2,7 @@ import type { RowWriter, SnapshotRow } from "../../../protocol/client/backup-row
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, pagePartsOf, partsOf, SECTIONS } from "../state/engine-keys.ts";
+import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import type { GroupSpace } from "./group-space.ts";
 
 /** Reads the values and pages of a group for a backup, as they were at the moment of construction. */
@@ -31,11 +32,10 @@ export class RowCursor {
       const iterator = this.#iterators[this.#offset];
       if (iterator === undefined) return false;
       const row = iterator.next() ? rowOf(shardId(this.#first + this.#offset), iterator) : undefined;
-      if (row !== undefined) writer.add(row);
-      else {
+      if (row === undefined) {
         iterator.close();
         this.#offset++;
-      }
+      } else if (!holdsReceipts(row.keyspace)) writer.add(row);
       if (iterator.shouldYield) break;
     }
     return true;

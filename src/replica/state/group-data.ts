@@ -32,6 +32,7 @@ import { ExpiryIndex } from "./expiry-index.ts";
 import { importMarkOf, MARK_KEYSPACE } from "./import-mark.ts";
 import { type CountersDump, KeyCounters } from "./key-counters.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
+import { OpenReceipts } from "./open-receipts.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
@@ -58,6 +59,7 @@ const ABSORBED_BYTES = 128;
 export class GroupData {
   readonly expiry: ExpiryIndex;
   readonly counters: KeyCounters;
+  readonly receipts: OpenReceipts;
   /**
    * The keyspace shards that may have pages of collections, or expiring keys. Overwriting a key in one of
    * these requires reading the old value first, to delete its pages and its entry in the expiry index.
@@ -104,6 +106,7 @@ export class GroupData {
     this.#buffer = buffer;
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
+    this.receipts = new OpenReceipts(keys, buffer);
     // Revision 0 means that the group still writes the log format of earlier versions. That format cannot say
     // which shard a write is for, so a group of several shards must start at revision 1.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
@@ -167,6 +170,7 @@ export class GroupData {
     upper.latestDeadlineMs = this.latestDeadlineMs;
     upper.withDependents = new Set(this.#forget((keyspaceShard) => shardAt(keyspaceShard) >= at));
     this.counters.move((keyspaceShard) => shardAt(keyspaceShard) >= at, upper.counters);
+    upper.receipts.restore(this.receipts.splitOff(at));
     this.#shards = { first, end: at };
     return upper;
   }
@@ -478,6 +482,7 @@ export class GroupData {
       return shardAt(keyspaceShard) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     };
     this.counters.emptied(isDeleted);
+    this.receipts.deleteAll(isDeleted);
     this.#importKind = undefined;
     const forgotten = this.#forget(isDeleted);
     if (forgotten.length > 0) this.writeBack();

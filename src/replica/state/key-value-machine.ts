@@ -11,8 +11,8 @@
  * value, to the engine at the end of the entry.
  *
  * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the
- * revision, the latest deadline, the known keyspaces and the locks (`../locks`) live in memory. `dump` writes
- * them beside the data and into snapshots, and `restore` reads them back.
+ * revision, the latest deadline, the known keyspaces, the times of receipts and the locks (`../locks`) live
+ * in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
  *
  * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not
  * decide when a key has expired: the leader logs its deletion.
@@ -26,7 +26,7 @@ import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
 import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
-import type { Mutation } from "../../../protocol/log/mutations.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
@@ -41,6 +41,7 @@ import type { EngineKeys } from "./engine-keys.ts";
 import type { EntryReader } from "./entry-codec.ts";
 import { GroupData } from "./group-data.ts";
 import { GroupSessions } from "./group-sessions.ts";
+import { holdsReceipts } from "./hidden-keyspaces.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
 import { decodeDump, encodeDump } from "./machine-dump.ts";
@@ -204,6 +205,7 @@ export class KeyValueMachine implements StateMachine {
       withDependents: [...withDependents],
       activeRestore: this.activeRestore,
       counters: this.data.counters.dump(),
+      receipts: this.data.receipts.dump(),
     });
   }
 
@@ -239,11 +241,13 @@ export class KeyValueMachine implements StateMachine {
       activeRestore,
       locks = NO_LOCKS,
       counters,
+      receipts = [],
     } = decodeDump(dump);
     const { data } = this;
     data.restored(counters);
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
+    data.receipts.restore(receipts);
     this.sessions.restore(sessions);
     this.gate.restore(keyspaces);
     this.locks.restore(locks[0]);
@@ -287,7 +291,9 @@ export class KeyValueMachine implements StateMachine {
     this.#options.effectsReader?.(mutations, this.data, revision, timeMs, isOwn);
     this.data.revision = revision;
     for (const mutation of mutations) {
-      this.data.apply(mutation, this.#countApplied);
+      if (holdsReceipts(mutation.keyspace) && isKeyMutation(mutation))
+        this.data.receipts.apply(mutation, revision, timeMs);
+      else this.data.apply(mutation, this.#countApplied);
       this.#countApplied();
     }
     this.#options.waiters?.committed(mutations);

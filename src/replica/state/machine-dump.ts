@@ -3,9 +3,10 @@
  */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { boolean, list, record, whole } from "../../../protocol/schema.ts";
+import { boolean, list, optional, record, whole } from "../../../protocol/schema.ts";
 import { type LocksDump, locksDumpSchema } from "../locks/locks-dump.ts";
 import type { CountersDump } from "./key-counters.ts";
+import { type ReceiptsDump, receiptsDumpSchema } from "./open-receipts.ts";
 import type { GroupRestore } from "./restore-state.ts";
 
 export interface MachineDump {
@@ -22,6 +23,7 @@ export interface MachineDump {
   readonly locks?: LocksDump | undefined;
   /** Of the keyspaces with a size limit. */
   readonly counters?: CountersDump | undefined;
+  readonly receipts?: ReceiptsDump | undefined;
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
@@ -33,11 +35,12 @@ const additionsSchema = record({
     if (items.length !== COUNTER_ITEMS) throw new ProtocolError("BAD_REQUEST", "malformed counter");
     return items as CountersDump[number];
   }),
+  receipts: optional<ReceiptsDump | undefined>(receiptsDumpSchema),
 });
 
 /**
- * Versions below feature level 3 expect three items, those below level 4 no locks, and those below level 5 no
- * counters.
+ * Versions below feature level 3 expect three items, those below level 4 no locks, those below level 5 no
+ * counters, and those below level 6 no receipts.
  */
 export function encodeDump({
   sessions,
@@ -49,6 +52,7 @@ export function encodeDump({
   activeRestore,
   locks,
   counters = [],
+  receipts = [],
 }: MachineDump): unknown {
   const legacy = [sessions[0], latestDeadlineMs, keyspaces];
   const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
@@ -62,7 +66,7 @@ export function encodeDump({
         withDependents,
         ...restore,
         ...(locks ? [locks] : []),
-        ...(counters.length > 0 ? [{ counters }] : []),
+        ...(receipts.length > 0 ? [{ counters, receipts }] : counters.length > 0 ? [{ counters }] : []),
       ];
 }
 

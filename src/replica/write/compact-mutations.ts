@@ -2,7 +2,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { SPLICE_BYTES } from "../../data/tree/page.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { MARK_KEYSPACE } from "../state/import-mark.ts";
+import { isHidden } from "../state/hidden-keyspaces.ts";
 
 /** The maximum number of bytes that a page mutation takes in the log, not counting the page's contents. */
 const PAGE_MUTATION_BYTES = 32;
@@ -20,7 +20,7 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
   for (let i = kept.length - 1; i >= 0; i--) {
     const mutation = kept[i]!;
     if (mutation.kind === "clear") clears.set(mutation.shard, i);
-    if (!isKeyMutation(mutation) || mutation.keyspace === MARK_KEYSPACE) continue;
+    if (!isKeyMutation(mutation) || isHidden(mutation.keyspace)) continue;
     const { kind, shard, keyspace, key, event } = mutation;
     const name = nameOfBytes(key);
     const last = overwriting.get(name);

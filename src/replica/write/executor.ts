@@ -63,6 +63,7 @@ import {
 } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
+import { ReceiptReturns, ReturnStats } from "./receipt-returns.ts";
 import { RestoreExecutor } from "./restore-executor.ts";
 import { WriteTransaction } from "./write-transaction.ts";
 
@@ -77,7 +78,8 @@ export interface ExecutorDependencies {
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
   readonly limits?: GroupLimits | undefined;
-  readonly log: Pick<Log, "error">;
+  readonly returnStats?: ReturnStats | undefined;
+  readonly log: Pick<Log, "error" | "warn">;
 }
 
 /** Turns writes into the next log entry. */
@@ -119,11 +121,15 @@ interface PendingEntry {
 /** New writes wait while the executed but unapplied writes take this much memory. */
 export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 
+/** An entry of this size takes no further returns of receipts. */
+const RETURNS_ENTRY_BYTES = 512 * 1024;
+
 export class Executor implements EntryBuilder {
   readonly #deps: ExecutorDependencies;
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
   readonly #restore: RestoreExecutor;
+  readonly #returns: ReceiptReturns;
   readonly #completions = new PendingCompletions();
   readonly #entries: PendingEntry[] = [];
   #participant: Participant | undefined;
@@ -141,6 +147,8 @@ export class Executor implements EntryBuilder {
     this.#overlay = new Overlay(deps.machine.data);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore);
+    const returns = { stats: deps.returnStats ?? new ReturnStats(), log: deps.log };
+    this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
   }
 
   get isFull(): boolean {
@@ -264,10 +272,43 @@ export class Executor implements EntryBuilder {
     this.#participant = undefined;
   }
 
-  /** The earliest time at which `takeDueKeys` may find an expired key that is not being deleted yet. */
+  /**
+   * The earliest time at which `takeDueKeys` may find an expired key that is not being deleted yet, or
+   * `returnReceipts` a receipt that is due.
+   */
   get nextDeadline(): number {
     const { activeRestore, data } = this.#deps.machine;
-    return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
+    if (activeRestore !== undefined) return Number.POSITIVE_INFINITY;
+    return Math.min(data.expiry.nextDeadline, this.#returns.nextDueMs);
+  }
+
+  hasDueReceipts(nowMs: number): boolean {
+    return this.#returns.nextDueMs <= nowMs;
+  }
+
+  /** Adds the returns of due receipts to the current entry. Returns whether there were any. */
+  returnReceipts(encoder: EntryEncoder): boolean {
+    const transaction = this.#transaction;
+    if (!this.hasDueReceipts(transaction.nowMs) || this.#restore.current !== undefined) return false;
+    return this.#returns.run({
+      timeMs: transaction.nowMs,
+      locks: this.locks,
+      hasRoom: () => encoder.byteLength < RETURNS_ENTRY_BYTES,
+      write: (shard, keyspace, work) => {
+        transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+        try {
+          work(transaction);
+          this.#log(NO_SESSION, TRUE, encoder);
+        } catch (error) {
+          transaction.abort();
+          const { message } = failureResponse(error, this.#deps.log);
+          this.#deps.log.error("cannot return undelivered elements to their key", { shard, reason: message });
+          return false;
+        }
+        this.#announce();
+        return true;
+      },
+    });
   }
 
   /** Returns some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
@@ -355,8 +396,11 @@ export class Executor implements EntryBuilder {
     this.#overlay.discardApplied();
   }
 
-  /** Forgets all pending writes, because another leader may replace their entries. */
-  reset(): void {
+  /**
+   * Forgets all pending writes, because another leader may replace their entries. `nowMs` is the log time.
+   */
+  reset(nowMs: number): void {
+    this.#returns.beginTerm(nowMs);
     this.forgetLocks();
     this.#transaction.forgetCollections();
     this.#overlay.truncate(0);
@@ -416,7 +460,12 @@ export class Executor implements EntryBuilder {
     const entry = this.#openEntry(encoder);
     // Do not catch exceptions of `finish`: they must stop the node. Otherwise the entry might release the
     // locks without writing the transaction's mutations.
-    if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
+    if (request.kind === "finishBatch") {
+      const response = this.#participant.finish(request, entry);
+      // The next batch may lock a popular key again at once, so this can be the only chance for its returns.
+      this.returnReceipts(encoder);
+      return response;
+    }
     try {
       return this.#participant.lock(request, entry);
     } catch (error) {

@@ -9,6 +9,7 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { missingPage } from "../state/group-data.ts";
+import { receiptsOf } from "../state/hidden-keyspaces.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { PendingPages } from "./pending-pages.ts";
 import { PendingValue } from "./pending-value.ts";
@@ -245,12 +246,13 @@ export class Overlay {
     for (; this.#indexed < this.#mutations.length; this.#indexed++) {
       const mutation = this.#mutations[this.#indexed]!;
       const revision = this.#revisions[this.#indexed]!;
-      if (mutation.kind === "clear")
-        this.#index.set(keyspaceShardOf(mutation.shard, mutation.keyspace), {
-          entries: new Map(),
-          clearedAt: revision,
-        });
-      else if (isKeyMutation(mutation) && mutation.kind !== "notify") this.#addToIndex(mutation, revision);
+      if (mutation.kind === "clear") {
+        for (const keyspace of [mutation.keyspace, receiptsOf(mutation.keyspace)])
+          this.#index.set(keyspaceShardOf(mutation.shard, keyspace), {
+            entries: new Map(),
+            clearedAt: revision,
+          });
+      } else if (isKeyMutation(mutation) && mutation.kind !== "notify") this.#addToIndex(mutation, revision);
     }
   }
 

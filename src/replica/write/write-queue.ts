@@ -277,7 +277,7 @@ export class WriteQueue {
     }
   }
 
-  /** Whether a key may have expired. Call it only on the leader. */
+  /** Whether a key may have expired, or a receipt may be due. Call it only on the leader. */
   get hasDueKeys(): boolean {
     this.#followTerm();
     const deadline = this.#deps.executor?.nextDeadline ?? Number.POSITIVE_INFINITY;
@@ -285,16 +285,25 @@ export class WriteQueue {
   }
 
   /**
-   * Proposes an entry that deletes some expired keys, unless the previous entry of that kind is still
-   * pending. Returns `true` if the caller should call again before the next tick.
+   * Proposes an entry that deletes some expired keys or returns due receipts, unless the previous entry of
+   * that kind is still pending. Returns `true` if the caller should call again before the next tick.
    */
   proposeExpiry(): boolean {
     if (!this.#core.acceptsProposals) return false;
     this.#followTerm();
     const executor = this.#deps.executor!;
     if (this.#state.index < Math.max(this.#barrier, this.#expiryIndex) || executor.isFull) return true;
-    if (this.#expiry.isWaiting) return true;
     const { timeMs, wallMs } = this;
+    const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
+    if (executor.hasDueReceipts(timeMs)) {
+      executor.beginEntry(timeMs, wallMs);
+      if (executor.returnReceipts(this.#encoder)) {
+        this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
+        return true;
+      }
+      executor.endEntry(undefined);
+    }
+    if (this.#expiry.isWaiting) return true;
     const due = executor.takeDueKeys(timeMs);
     if (due.length === 0) return false;
     if (!this.#expiry.mayStart(() => executor.prefetchDueKeys(due))) {
@@ -303,7 +312,6 @@ export class WriteQueue {
     }
     executor.beginEntry(timeMs, wallMs);
     executor.expire(due, this.#encoder);
-    const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
     return executor.nextDeadline <= timeMs;
   }
@@ -468,7 +476,7 @@ export class WriteQueue {
     this.#barrier = this.#core.lastIndex;
     this.#expiryIndex = INDEX_ZERO;
     this.#resumeLocked(0);
-    this.#deps.executor?.reset();
+    this.#deps.executor?.reset(this.timeMs);
     this.#eviction?.reset();
     this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
   }

@@ -17,6 +17,7 @@ import {
 } from "../../data/errors.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
+import type { Settlement } from "../../data/receipts.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -29,8 +30,10 @@ import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import type { Random } from "../../lib/prng.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
+import { holdsReceipts, receiptsOf } from "../state/hidden-keyspaces.ts";
 import { hasImportMark, MARK_KEY, MARK_KEYSPACE, markMutation } from "../state/import-mark.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
+import { receiptMutation } from "../state/open-receipts.ts";
 import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import { KeptCollections } from "./kept-collections.ts";
@@ -437,6 +440,16 @@ export class WriteTransaction implements Transaction {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
   }
 
+  putReceipt(shard: ShardId, name: Uint8Array, row: Uint8Array): void {
+    this.add(receiptMutation(shard, this.keyspace, name, row));
+  }
+
+  settleReceipt(shard: ShardId, name: Uint8Array, settlement: Settlement): boolean {
+    if (this.#overlay.get(shard, receiptsOf(this.keyspace), name) === undefined) return false;
+    this.add(receiptMutation(shard, this.keyspace, name, settlement));
+    return true;
+  }
+
   notify(key: Uint8Array, event: string): void {
     this.add({ kind: "notify", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
   }
@@ -575,6 +588,7 @@ export class WriteTransaction implements Transaction {
    */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
+    if (holdsReceipts(mutation.keyspace)) return;
     // This check must come after `add`. The caller may already have edited a cached collection, and
     // `rollBack` discards cached collections only if there is a mutation to undo.
     if (this.isReadOnlyCopy && !this.#hasChangedMark) throw readOnlyCopy();

@@ -134,15 +134,20 @@ async function roundTrip(
     isOver = true;
     resolve(reply);
   };
+  // A pop whose reply is dropped here must not count as delivered.
+  let droppedBytes = 0;
   const connection: Connection = {
     remote: client.remote,
     state: undefined,
-    queuedBytes: 0,
+    get queuedBytes(): number {
+      return droppedBytes;
+    },
     send: (part) => {
-      if (isOver) return;
-      bytes += part.length;
-      if (bytes > REPLY_BYTES_MAX || !room.add(part.length)) end();
-      else for (const reply of reader.read(new Uint8Array(part))) end(reply);
+      if (!isOver) bytes += part.length;
+      if (isOver || bytes > REPLY_BYTES_MAX || !room.add(part.length)) {
+        droppedBytes += part.length;
+        end();
+      } else for (const reply of reader.read(new Uint8Array(part))) end(reply);
     },
     pause() {},
     resume() {},

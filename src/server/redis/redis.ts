@@ -27,6 +27,7 @@ import { ScanCursors } from "../../redis/scan/scan-cursors.ts";
 import type { RequestSampler } from "../activity/request-sampler.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { BlockedClients } from "./blocking/blocked-clients.ts";
+import { Settlements } from "./blocking/settlements.ts";
 import { ClientIds } from "./cluster/client-ids.ts";
 import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { createRunner } from "./commands/create-runner.ts";
@@ -94,6 +95,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly sentinel: Sentinel;
   readonly monitors: Monitors;
   readonly blocked: BlockedClients;
+  readonly settlements: Settlements;
   readonly keyNotifications: KeyNotifications;
   readonly keyEvents: EventSource;
   readonly tracking: Tracking;
@@ -172,6 +174,7 @@ export class RedisServer implements RedisConnectionServer {
     this.keyCounts = new KeyCounts(this);
     this.commandRunner = createRunner(this, this.log, deps.resetFunctionVariables === true);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
+    this.settlements = new Settlements({ clock: deps.env.clock, handler: deps.handler, runId: this.runId });
     this.#ids = new ClientIds(deps.info.node, this.random);
     this.#rated = { atMs: this.clock.nowMs(), traffic: NO_TRAFFIC, rates: NO_TRAFFIC };
     this.#flushQueue = flushQueue;

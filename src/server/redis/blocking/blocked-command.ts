@@ -15,6 +15,8 @@ export interface BlockedCommandDependencies {
   readonly outageMs: number;
   /** Changes whenever the leader of the command's keys may have lost its waiters. */
   leadership(): string;
+  /** A new id for the receipt of an attempt, or `undefined` if the attempt needs none. */
+  nextReceipt(): string | undefined;
   /** Sends the command again. */
   repeat(): void;
   /** Ends the command with a reply in RESP, or with an error. */
@@ -30,6 +32,8 @@ export interface BlockedCommandDependencies {
  * because that reply tells the client that the keys were empty.
  */
 export class BlockedCommand {
+  /** The id under which the latest attempt stores a receipt, if it takes anything. */
+  receipt: string | undefined;
   readonly #deps: BlockedCommandDependencies;
   readonly #startedMs: number;
   #order = 0;
@@ -76,7 +80,8 @@ export class BlockedCommand {
     const { node, client, leadership } = this.#deps;
     this.#leadership = leadership();
     this.#isWoken = false;
-    return { node, client, order: this.#order };
+    this.receipt = this.#deps.nextReceipt();
+    return { node, client, order: this.#order, receipt: this.receipt };
   }
 
   /** The attempt has found nothing. `reply` is borrowed. */

@@ -6,6 +6,7 @@ import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
 import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
 import { findFieldExpiryCommand } from "../../../redis/commands/field-expiry-step.ts";
+import { findSettleCommand } from "../../../redis/commands/settle-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { SCRIPT_LIMITS } from "../../../redis/lua/script-limits.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
@@ -55,7 +56,10 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
       const command = findCommand(name);
       return command
         ? commands.get(command)
-        : (findCopyCommand(name) ?? findVersionedRead(name) ?? findFieldExpiryCommand(name));
+        : (findCopyCommand(name) ??
+            findVersionedRead(name) ??
+            findFieldExpiryCommand(name) ??
+            findSettleCommand(name));
     },
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,

@@ -3,6 +3,8 @@
 import type { Log } from "../../../env/env.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { ClientIdentity } from "../../client-identity.ts";
+import type { Delivery } from "../blocking/delivery.ts";
+import type { Settlements } from "../blocking/settlements.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";
 import type { OutageOptions } from "./outage-errors.ts";
@@ -12,6 +14,7 @@ export interface Client extends ConnectedClient {
   readonly server: ClientServer;
   readonly identity: ClientIdentity;
   readonly connection: BufferedConnection;
+  readonly delivery: Delivery;
   /** Whether the connection runs the command of an HTTP request, which reports outages by HTTP's rules. */
   readonly isHttp: boolean;
 }
@@ -19,6 +22,7 @@ export interface Client extends ConnectedClient {
 export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies, "times"> {
   readonly log: Log;
   readonly guard: CommandGuard;
+  readonly settlements: Settlements;
   readonly outage: OutageOptions;
   /** Whether reads of this node have missed the page cache lately. */
   readonly isDiskCold: () => boolean;

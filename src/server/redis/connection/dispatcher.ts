@@ -17,6 +17,7 @@ import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import type { Translate } from "../../../redis/translation.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
+import { poppedKeyIn } from "../blocking/delivery.ts";
 import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
 import { findCommand } from "../commands/command-table.ts";
@@ -207,6 +208,7 @@ export class Dispatcher implements ReplySink {
       if (response.kind === "error" && this.#resend(pending, response.error)) return;
       if (response.kind === "error" && this.#keepsWaiting(pending, response.error)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
+      if (response.kind === "error" && ERRORS[response.error].outcome !== "notDone") this.#abandon(pending);
       if (pending.pipeline === undefined) this.#writeResponse(pending, response);
       else if (value === undefined) this.#failPipeline(pending.pipeline, response);
       else this.#writeResult(pending, value);
@@ -442,16 +444,49 @@ export class Dispatcher implements ReplySink {
     for (let i = 0; i < replies.length; i++) {
       const { position, tracking } = pipeline[i]!;
       tracking?.executed(decoded.scriptKeys?.[i], decoded.record);
-      this.#replies.relay(position, replies[i]!);
+      if (first.blocking?.receipt === undefined) this.#replies.relay(position, replies[i]!);
+      else this.#deliver(first.blocking.receipt, position, replies[i]!);
     }
+  }
+
+  /** Writes the reply of a pop that has stored the receipt `id` if it has taken anything. */
+  #deliver(id: string, position: number, reply: Uint8Array): void {
+    const { connection, database, delivery, server } = this.#client;
+    const key = poppedKeyIn(reply);
+    const receipt = key && { id, keyspace: database?.id, key };
+    if (receipt === undefined) this.#replies.relay(position, reply);
+    else if (connection.hasLeft) {
+      server.settlements.settle(receipt, "abandoned");
+      connection.finish();
+    } else {
+      // A blocking command has no earlier replies pending, so its reply goes straight to the output.
+      this.#replies.begin(position).raw(reply);
+      delivery.begin(receipt);
+      this.#replies.end(position);
+    }
+  }
+
+  /**
+   * Asks for the return of what a pop with an unknown outcome may have taken, from each shard of its keys. If
+   * this overtakes the pop, the receipt times out instead.
+   */
+  #abandon({ blocking, keys }: PendingCommand): void {
+    const id = blocking?.receipt;
+    if (id === undefined) return;
+    const { database, server } = this.#client;
+    for (const key of new Map(keys!.map((key) => [this.#shardOf(key), key])).values())
+      server.settlements.settle({ id, keyspace: database?.id, key }, "abandoned");
+  }
+
+  #shardOf(key: Uint8Array): number {
+    const { database, server } = this.#client;
+    return shardOfDatabase(database, server.shards) ?? shardOfSlot(slotOf(key), server.shards);
   }
 
   #startBlocking(pending: PendingCommand): BlockedCommand {
     const { id, server, database, connection, isHttp } = this.#client;
-    const { cluster, clock, guard, times, shards } = server;
-    const shardOf = (key: Uint8Array): number =>
-      shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(key), shards);
-    const own = [...new Set((pending.keys ?? [pending.key ?? NO_KEY]).map(shardOf))];
+    const { cluster, clock, guard, times, settlements } = server;
+    const own = [...new Set((pending.keys ?? [pending.key ?? NO_KEY]).map((key) => this.#shardOf(key)))];
     const send = (): void => {
       pending.tracking?.repeating();
       pending.startedMs = times.startMs();
@@ -470,6 +505,10 @@ export class Dispatcher implements ReplySink {
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
+      nextReceipt: () =>
+        pending.command.row.storesReceipt && server.redelivers(database?.id)
+          ? settlements.nextId()
+          : undefined,
       // Resend a blocked read only at the end of the turn, because the replica wakes it in the middle of
       // applying an entry. Resend a blocked write at once, so that it can join the log entry that this node
       // is building as leader.

@@ -18,6 +18,7 @@ import type { Translate } from "../../../redis/translation.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { recordCommand } from "../../activity/sampled-requests.ts";
 import { ClientIdentity } from "../../client-identity.ts";
+import { Delivery } from "../blocking/delivery.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 import { SentinelHandshake } from "../sentinel/handshake.ts";
@@ -59,6 +60,7 @@ export interface RedisPreset {
 /** One Redis client: reads its commands, starts them, and holds its state, such as an open MULTI block. */
 export class RedisConnection implements ConnectionProtocol, Client {
   readonly connection: BufferedConnection;
+  readonly delivery: Delivery;
   readonly protocolName = "Redis";
   readonly input = new RespReader();
 
@@ -112,6 +114,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.redirects = server.redirect === "moved";
     this.connection = new BufferedConnection(connection, this, { clock, log }, limits, flushQueue);
     this.connection.firstRequestDeadlineMs = deadlineMs;
+    this.delivery = new Delivery(server, this.connection);
     this.identity = new ClientIdentity(server.access, connection, clock, limits, true);
     this.#connectedMs = clock.nowMs();
     this.#replies = new ReplyQueue(this.connection, server, (pending, error) =>
@@ -141,7 +144,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   get isIdle(): boolean {
-    return this.#replies.isEmpty && this.#blocked === undefined;
+    return this.#replies.isEmpty && this.#blocked === undefined && !this.delivery.isPending;
   }
 
   get mayReadAhead(): boolean {
@@ -149,7 +152,9 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   get isWaiting(): boolean {
-    return this.server.blocked.get(this.id)?.isWaiting === true;
+    return (
+      this.server.blocked.get(this.id)?.isWaiting === true || (this.delivery.isPending && this.isBlocked)
+    );
   }
 
   get measuredMs(): number {
@@ -222,6 +227,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       this.quit();
       return true;
     }
+    if (this.delivery.isPending && pending.mayBlock) return false;
     const groups = this.server.cluster.groupsOf(this.database);
     pending.plan = plan(pending, this, groups);
     if (pending.homeKey !== undefined) pending.mayLeaveGroup = mayLeaveGroup(pending, this, groups);
@@ -298,7 +304,12 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#dispatcher.flush();
   }
 
+  sent(): void {
+    this.delivery.review();
+  }
+
   retryReads(): void {
+    this.delivery.review();
     // The client has closed its side, or the node is stopping. If a command such as BLPOP is waiting for
     // data, give it up and close the connection.
     if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
@@ -324,6 +335,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   closed(): void {
+    this.delivery.review();
     this.server.closed(this);
     this.#replies.cancelLists();
     this.#readWindow.close();

@@ -95,13 +95,13 @@ export function releaseOf(read: LocalCall, cursor: number): LocalCall {
 
 /** Builds a request with a single step: a query if `consistency` is given, and otherwise a call. */
 export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
-  const pipeline = {
-    database: undefined,
-    scripts: [],
-    steps: [step],
-    bytes: HEADER_BYTES + sizeOfStep(step),
-  };
-  return localCall(key, pipeline, 2, consistency);
+  return callWith(key, [step], consistency);
+}
+
+/** Like `requestOf`, for several steps of one group. */
+export function callWith(key: Uint8Array, steps: readonly Step[], consistency?: Consistency): LocalCall {
+  const bytes = steps.reduce((sum, step) => sum + sizeOfStep(step), HEADER_BYTES);
+  return localCall(key, { database: undefined, scripts: [], steps, bytes }, 2, consistency);
 }
 
 /** Returns the RESP2 reply in a response, as borrowed bytes, or the text of an error. */

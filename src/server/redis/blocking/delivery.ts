@@ -1,0 +1,106 @@
+import { RECEIPT_TIMEOUT_MS, type Settlement } from "../../../data/receipts.ts";
+import type { Clock, Timer } from "../../../env/env.ts";
+import type { BufferedConnection } from "../../../net/buffered-connection.ts";
+import type { BlockedClients } from "./blocked-clients.ts";
+import type { ReceiptName, Settlements } from "./settlements.ts";
+
+export interface DeliveryDependencies {
+  readonly clock: Pick<Clock, "timer">;
+  readonly settlements: Pick<Settlements, "settle">;
+  readonly blocked: Pick<BlockedClients, "hasJustStalled">;
+}
+
+const RENEWAL_MS = RECEIPT_TIMEOUT_MS / 4;
+/** After a stall, the event loop has reported all closed connections within this time. */
+const CATCH_UP_MS = 50;
+const DOLLAR = 0x24;
+const STAR = 0x2a;
+const CR = 0x0d;
+/** The length of `*2\r\n`. */
+const ARRAY_HEADER_BYTES = 4;
+
+/**
+ * Follows the reply of a pop with a receipt on its way to the client's socket, and then settles the receipt.
+ * A connection has at most one such reply: its next blocking pop waits until this one is settled.
+ */
+export class Delivery {
+  readonly #deps: DeliveryDependencies;
+  readonly #connection: BufferedConnection;
+  #receipt: ReceiptName | undefined;
+  /** The number of bytes that the connection has written up to the end of the reply. */
+  #endByte = 0;
+  /** Set if the reply was taken right after a stall, so that the client's state is still unknown. */
+  #isCatchingUp = false;
+  #timer: Timer | undefined;
+
+  constructor(deps: DeliveryDependencies, connection: BufferedConnection) {
+    this.#deps = deps;
+    this.#connection = connection;
+  }
+
+  get isPending(): boolean {
+    return this.#receipt !== undefined;
+  }
+
+  /** Call it when the reply is the last thing in the connection's output. */
+  begin(receipt: ReceiptName): void {
+    this.#receipt = receipt;
+    this.#endByte = this.#connection.sentBytes + this.#connection.output.length;
+  }
+
+  /** Call it after the connection has sent bytes, and when its client may have left. */
+  review(): void {
+    if (this.#receipt === undefined) return;
+    const connection = this.#connection;
+    const isTaken = !connection.isClosed && connection.sentBytes - connection.queuedBytes >= this.#endByte;
+    if (connection.hasLeft && (!isTaken || this.#isCatchingUp)) {
+      this.#settle("abandoned");
+      // The client must not get the rest of the reply, or another client would get the element too.
+      if (!connection.isClosed)
+        connection.disconnect("it has left before it got the reply of a blocking pop");
+    } else if (!isTaken) {
+      if (connection.queuedBytes > 0) this.#timer ??= this.#deps.clock.timer(RENEWAL_MS, this.#renew);
+    } else if (!this.#isCatchingUp) this.#confirm();
+  }
+
+  /**
+   * The operating system also takes bytes for a client that has just closed its connection. Normally that
+   * window is a fraction of a turn. But a paused process can miss a close that happened seconds ago, for
+   * example because the client's own timeout has passed. So after a stall, wait for the news first.
+   */
+  #confirm(): void {
+    if (!this.#deps.blocked.hasJustStalled) {
+      this.#settle("delivered");
+      return;
+    }
+    this.#isCatchingUp = true;
+    this.#timer?.cancel();
+    this.#timer = this.#deps.clock.timer(CATCH_UP_MS, () => {
+      this.#settle("delivered");
+      this.#connection.queueFlush();
+    });
+  }
+
+  readonly #renew = (): void => {
+    this.#timer = undefined;
+    this.#deps.settlements.settle(this.#receipt!, "renewed");
+    this.#connection.queueFlush();
+  };
+
+  #settle(settlement: Settlement): void {
+    this.#deps.settlements.settle(this.#receipt!, settlement);
+    this.#receipt = undefined;
+    this.#isCatchingUp = false;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+}
+
+/** A copy of the key in the reply of a blocking pop, or `undefined` if the pop has taken nothing. */
+export function poppedKeyIn(reply: Uint8Array): Uint8Array | undefined {
+  if (reply[0] !== STAR || reply[ARRAY_HEADER_BYTES] !== DOLLAR) return undefined;
+  let length = 0;
+  let at = ARRAY_HEADER_BYTES + 1;
+  for (; reply[at] !== CR; at++) length = 10 * length + reply[at]! - 0x30;
+  return new Uint8Array(reply.subarray(at + 2, at + 2 + length));
+}
