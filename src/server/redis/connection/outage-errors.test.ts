@@ -1,5 +1,8 @@
 import { expect, test } from "bun:test";
+import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { encodeResult } from "../../../../protocol/client/call-codec.ts";
 import { type ErrorName, errorResponse } from "../../../../protocol/errors.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { keyPerShard } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode, MemoryNodeOptions } from "../../../../test/support/server/memory-node.ts";
@@ -7,7 +10,7 @@ import { sendCommands } from "../../../../test/support/server/random/compare.ts"
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 
 const startServer = serverPerTest();
 const LOADING = "-LOADING outage\r\n";
@@ -31,6 +34,15 @@ function fail({ handler }: MemoryNode, error: ErrorName, spared = 0): void {
     if (held.request.kind === "topology" || spared-- > 0) release(held);
     else held.sink.reply(held.requestId, errorResponse(error, "outage"));
   };
+}
+
+/** Answers the requests that a command sends one after the other. */
+async function answer(held: HeldRequest[], responses: readonly ClientResponse[]): Promise<void> {
+  for (const response of responses) {
+    await waitFor(() => held.length === 1);
+    const { sink, requestId } = held.pop()!;
+    sink.reply(requestId, response);
+  }
 }
 
 test("by default, an outage is reported with its own errors", async () => {
@@ -96,14 +108,7 @@ test("ACL DELUSER does not claim that nothing was done after it has deleted a us
   const held: HeldRequest[] = [];
   server.handler.held = held;
   const replies = send("ACL DELUSER a b");
-  for (const response of [
-    { kind: "boolean", value: true },
-    errorResponse("UNAVAILABLE", "outage"),
-  ] as const) {
-    await waitFor(() => held.length === 1);
-    const { sink, requestId } = held.pop()!;
-    sink.reply(requestId, response);
-  }
+  await answer(held, [{ kind: "boolean", value: true }, errorResponse("UNAVAILABLE", "outage")]);
   expect(await replies).toEqual(["-TIMEOUT the command may have been applied in part: outage\r\n"]);
 });
 
@@ -122,4 +127,47 @@ test("the errors of scripts are not translated", async () => {
       await sendCommands(client, [script, ["MULTI"], script, ["CLIENT", "SETNAME", "n"], ["EXEC"]]),
     ).toEqual([`-${error}\r\n`, "+OK\r\n", "+QUEUED\r\n", "+QUEUED\r\n", `*2\r\n-${error}\r\n+OK\r\n`]);
   }
+});
+
+test("the command of an HTTP request keeps the ordinary errors and timeouts", async () => {
+  const { server } = await start();
+  fail(server, "UNAVAILABLE");
+  const { promise: reply, resolve } = Promise.withResolvers<string>();
+  const ignore = (): void => {};
+  const connection = server.server.serveRedis(
+    {
+      remote: "127.0.0.1:1",
+      state: undefined,
+      queuedBytes: 0,
+      send: (bytes) => resolve(fromUtf8(bytes)),
+      pause: ignore,
+      resume: ignore,
+      finish: ignore,
+      destroy: ignore,
+    },
+    { user: "default", database: undefined, readsStale: false },
+  );
+  const held: HeldRequest[] = [];
+  server.handler.held = held;
+  connection.received(utf8("BLPOP q 0\r\n"));
+  await waitFor(() => held.length === 1);
+  expect(held[0]!.sink.isPatient!(held[0]!.requestId)).toBe(false);
+  server.handler.release(held[0]!);
+  expect(await reply).toBe("-CLUSTERDOWN outage\r\n");
+  connection.closed();
+});
+
+test("a long read that fails before its first byte gets LOADING", async () => {
+  const { server, send } = await start();
+  const held: HeldRequest[] = [];
+  server.handler.held = held;
+  const replies = send("LRANGE list 0 -1");
+  const emptyPart = new ByteWriter();
+  encodeResult(emptyPart, { replies: [new Uint8Array(0)], messages: [], part: { isFirst: true, cursor: 1 } });
+  const responses = [
+    { kind: "value", value: emptyPart.view(), ageMs: 0 },
+    errorResponse("UNAVAILABLE", "outage"),
+  ] as const;
+  await answer(held, responses);
+  expect(await replies).toEqual([LOADING]);
 });
