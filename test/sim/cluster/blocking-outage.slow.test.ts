@@ -207,8 +207,10 @@ test("on a single node, a pop outlasts a stall of the disk, and other writes tim
   const woken = cluster.send(node, "BLPOP empty 0");
   await cluster.pass(100);
   node.holdLog(OUTAGE_MS);
-  // This push and the pop that it wakes share a log entry.
-  const results = [cluster.send(node, "RPUSH empty b"), woken, cluster.send(node, "BLPOP q 0")];
+  // This push and the pop that it wakes share a log entry. The later pop waits behind that entry.
+  const push = cluster.send(node, "RPUSH empty b");
+  await cluster.pass(100);
+  const results = [push, woken, cluster.send(node, "BLPOP q 0")];
   await cluster.pass(OUTAGE_MS - 1000);
   expect(repliesOf(results)).toEqual(["TIMEOUT", WAITING, WAITING]);
   await cluster.pass(RECOVERY_MS);
