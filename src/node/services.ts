@@ -180,6 +180,7 @@ export class Services {
       env,
       access: this.access,
       handler: this.access.forClients(handler),
+      ownHandler: handler,
       peers: this.peers,
       info,
       redirect: config.redirect ?? "forward",

@@ -126,6 +126,7 @@ class Node {
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,
+      ownHandler: this.handler,
       access: OPEN_ACCESS,
       features: { isActive: () => true },
       peers: this.peers,

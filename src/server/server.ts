@@ -81,6 +81,8 @@ export interface Server {
 export interface ServerParts {
   readonly env: Pick<Env, "clock" | "transport" | "log">;
   readonly handler: RequestHandler;
+  /** Executes the requests that the node makes on behalf of no user. */
+  readonly ownHandler: RequestHandler;
   readonly access: Access;
   readonly features: Features;
   readonly redelivers: RedisServerDependencies["redelivers"];

@@ -54,6 +54,7 @@ import { Tracking } from "./tracking/tracking.ts";
 export interface RedisServerDependencies {
   readonly env: Pick<Env, "clock" | "log">;
   readonly handler: RequestHandler;
+  readonly ownHandler: RequestHandler;
   readonly access: Access;
   readonly features: Features;
   readonly redelivers: RedisConnectionServer["redelivers"];
@@ -174,7 +175,11 @@ export class RedisServer implements RedisConnectionServer {
     this.keyCounts = new KeyCounts(this);
     this.commandRunner = createRunner(this, this.log, deps.resetFunctionVariables === true);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
-    this.settlements = new Settlements({ clock: deps.env.clock, handler: deps.handler, runId: this.runId });
+    this.settlements = new Settlements({
+      clock: deps.env.clock,
+      handler: deps.ownHandler,
+      runId: this.runId,
+    });
     this.#ids = new ClientIds(deps.info.node, this.random);
     this.#rated = { atMs: this.clock.nowMs(), traffic: NO_TRAFFIC, rates: NO_TRAFFIC };
     this.#flushQueue = flushQueue;

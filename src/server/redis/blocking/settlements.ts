@@ -11,6 +11,7 @@ import { callWith } from "../connection/requests.ts";
 
 export interface SettlementsDependencies {
   readonly clock: Pick<Clock, "timer" | "endOfTurn">;
+  /** Must not need a user: a receipt is settled even if its user was deleted or has lost a permission. */
   readonly handler: Pick<RequestHandler, "execute">;
   /** Differs among nodes, and after each start of a node. */
   readonly runId: string;
