@@ -20,6 +20,7 @@ export const COLLECTION_COMMANDS = Object.keys(ON_COLLECTIONS) as (keyof typeof 
 
 const COMMANDS: Partial<Record<RedisLoad["command"], readonly string[]>> = {
   "SET EX": ["set", "expiring:__rand_int__", VALUE, "ex", "3600"],
+  BRPOP: ["brpop", KEY, "1"],
   ...ON_COLLECTIONS,
 };
 
@@ -28,7 +29,7 @@ const COMMANDS: Partial<Record<RedisLoad["command"], readonly string[]>> = {
  * requests.
  */
 export interface RedisLoad {
-  readonly command: "GET" | "SET" | "SET EX" | "rate limit" | keyof typeof ON_COLLECTIONS;
+  readonly command: "GET" | "SET" | "SET EX" | "rate limit" | "BRPOP" | keyof typeof ON_COLLECTIONS;
   readonly clients: number;
   readonly pipeline: number;
   readonly requests: number;
@@ -42,11 +43,12 @@ return {used, redis.call('pttl', KEYS[1])}`;
 
 /** Creates the data that `load` needs. */
 export async function prepareLoad(port: number, { command, requests }: RedisLoad): Promise<void> {
-  if (!(command in ON_COLLECTIONS)) return;
+  const pops = command === "LPOP" || command === "BRPOP";
+  if (!pops && !(command in ON_COLLECTIONS)) return;
   const client = new RedisClient(`redis://127.0.0.1:${port}`);
   try {
     await client.del(KEY);
-    const elements = command === "LPOP" ? requests + 1000 : command === "LRANGE 100" ? 1000 : 0;
+    const elements = pops ? requests + 1000 : command === "LRANGE 100" ? 1000 : 0;
     for (let length = 0; length < elements; length += 1000)
       await client.send("RPUSH", [KEY, ...Array<string>(1000).fill(VALUE)]);
   } finally {

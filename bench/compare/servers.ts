@@ -31,6 +31,9 @@ export interface ServerProcess {
   kill(): Promise<unknown>;
   /** Starts the process with its existing data. */
   start(): Promise<void>;
+  /** Freezes the process. Its connections stay open. */
+  pause(): void;
+  resume(): void;
 }
 
 export interface FlotillaServers extends Servers {
@@ -45,6 +48,8 @@ interface FlotillaOptions {
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
   readonly http?: boolean;
+  /** Further flags of each node. */
+  readonly flags?: readonly string[];
   /** A command that replaces itself with that of the node. */
   readonly wrapper?: readonly string[];
 }
@@ -52,7 +57,7 @@ interface FlotillaOptions {
 /** Starts one node or a cluster, with default flags except for the given options. */
 export async function startFlotilla(
   count: number,
-  { shards, groups, checkout, http, wrapper }: FlotillaOptions = {},
+  { shards, groups, checkout, http, flags = [], wrapper }: FlotillaOptions = {},
 ): Promise<FlotillaServers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
   const ports = freePorts(2 * count);
@@ -72,6 +77,7 @@ export async function startFlotilla(
         ...(shards === undefined ? [] : ["--shards", String(shards)]),
         ...(groups === undefined ? [] : ["--groups", String(groups)]),
         ...(http ? ["--http-port", String(httpPorts[i])] : []),
+        ...flags,
       ],
       wrapper,
     );
@@ -163,7 +169,7 @@ export async function startEtcd(count: number): Promise<Servers> {
 }
 
 /** Starts a process for each command, and waits until all `ports` accept connections. */
-async function startPrograms(
+export async function startPrograms(
   ports: readonly number[],
   commandsIn: (directory: string) => readonly (readonly string[])[],
 ): Promise<Servers> {
@@ -183,6 +189,8 @@ async function startPrograms(
         children[i] = spawn(command);
         await eventually("the server accepts connections", START_MS_MAX, () => accepts(ports[i]!));
       },
+      pause: () => children[i]!.kill("SIGSTOP"),
+      resume: () => children[i]!.kill("SIGCONT"),
     }),
   );
   const servers: Servers = {

@@ -198,7 +198,7 @@ export async function besideReplicatedRedis(
   return await compareClusters(rows, { ours, baseline, "redis, WAITAOF": redis }, effort);
 }
 
-async function portOfLeader({ processes }: FlotillaServers): Promise<number> {
+export async function portOfLeader({ processes }: FlotillaServers): Promise<number> {
   const client = await connect({ addresses: processes.map(({ address }) => address) });
   return (await mainLeader(client, processes).finally(() => client.close())).port;
 }

@@ -27,6 +27,8 @@ export function pythonWithDjango(): string | undefined {
   return python && succeeds(python, "-c", "import django, django_redis") ? python : undefined;
 }
 
+export const hasJobQueues = onPath("sidekiq", "celery", "rq", "setpriv");
+
 /** A sentence for each prerequisite that this machine lacks, which names the tests that need it. */
 export function missingPrerequisites(): string[] {
   const peers = furtherPeers().map(({ name }) => name);
@@ -45,6 +47,7 @@ export function missingPrerequisites(): string[] {
     ["curl", onPath("curl"), "the HTTP examples"],
     ["node and npm", onPath("node", "npm"), "the package on Node"],
     ["Django and django-redis", pythonWithDjango() !== undefined, "a cache beside a job queue"],
+    ["sidekiq, celery, rq and setpriv", hasJobQueues, "job queues under faults"],
     ["python3", onPath("python3"), "a node whose output is not read"],
     ["permission to mount in a user namespace", canMount(), "full disks"],
     ["permission to create a process namespace", succeeds("unshare", "-Urpf", "true"), "a node as process 1"],
