@@ -66,3 +66,22 @@ test("the ranges of groups are disjoint on a node that skipped a split which its
   expect(mode.groupOf(shardId(1))).toEqual(shardRange(0, 2));
   expect(mode.groupOf(shardId(3))).toEqual(shardRange(2, 4));
 });
+
+test("a leader writes without a session only while it is the only member of its group", () => {
+  const members = { voters: [nodeId("n1")], outgoing: [], learners: [] };
+  const mode = new RaftMode({
+    self: nodeId("n1"),
+    host: { replicaOf: () => ({ isLeader: true, members }) },
+  } as unknown as RaftModeDependencies);
+  const put = {
+    kind: "put",
+    stamp: NO_SESSION,
+    key: utf8("a"),
+    value: utf8("1"),
+    condition: "always",
+  } as const;
+  const choices = () => [mode.needsSession(shardId(0), put), mode.canAnswerHere(shardId(0), put)];
+  expect(choices()).toEqual([false, true]);
+  members.voters = [nodeId("n2")];
+  expect(choices()).toEqual([true, false]);
+});

@@ -125,8 +125,8 @@ export class RaftMode implements Mode {
 
   needsSession(shard: ShardId, request: ShardRequest): boolean {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
-    const { host, features } = this.#deps;
-    if (leadsAlone(host.replicaOf(shard))) return false;
+    const { self, host, features } = this.#deps;
+    if (leadsAlone(host.replicaOf(shard), self)) return false;
     // Below feature level 3, a write that returns the key's old value must go without a session, because
     // earlier versions reject that combination.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
@@ -153,7 +153,7 @@ export class RaftMode implements Mode {
 
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean {
     const replica = this.#deps.host.replicaOf(shard);
-    return leadsAlone(replica) || canReadStale(replica, request);
+    return leadsAlone(replica, this.#deps.self) || canReadStale(replica, request);
   }
 
   execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
@@ -225,11 +225,14 @@ function canReadStale(replica: Replica | undefined, request: ShardRequest): repl
   return "consistency" in request && request.consistency === "stale" && replica?.hasJoined === true;
 }
 
-/** The only member of a group cannot fail over, so its requests need neither a session nor a retry. */
-function leadsAlone(replica: Replica | undefined): boolean {
+/**
+ * The only member of a group cannot fail over, so its requests need neither a session nor a retry. While a
+ * group moves to another node, the last configuration may name only that node, although this one still leads.
+ */
+function leadsAlone(replica: Replica | undefined, self: NodeId): boolean {
   if (replica?.isLeader !== true) return false;
   const { voters, outgoing, learners } = replica.members;
-  return voters.length + outgoing.length + learners.length === 1;
+  return voters.length + outgoing.length + learners.length === 1 && voters[0] === self;
 }
 
 function isSoundStamp(stamp: SessionStamp): boolean {
