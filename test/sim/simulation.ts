@@ -33,6 +33,7 @@ import { StateChecks } from "./checks/state-checks.ts";
 import { CacheWorkload } from "./clients/cache-workload.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { CollectionWorkload } from "./clients/collection-workload.ts";
+import { JobWorkload } from "./clients/job-workload.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
 import { SimulatedKeyspaces, TEMPORARY_KEYSPACE } from "./clients/keyspaces.ts";
 import { LastingKeys } from "./clients/lasting-keys.ts";
@@ -50,6 +51,7 @@ import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
 import { type PlannedFault, planFaults } from "./faults/plan.ts";
 import { SplitFaults } from "./faults/split-faults.ts";
+import { causeTotalOutage } from "./faults/total-outage.ts";
 import { NODE_LOGS } from "./faults/triggers.ts";
 import { drawColdDisk, withColdDisks } from "./runs/cold-profile.ts";
 import { DiskWaits } from "./runs/disk-waits.ts";
@@ -146,9 +148,10 @@ export async function simulate(
   show?: (line: string) => void,
 ): Promise<RunResult> {
   const library = options.library === undefined ? THIS_LIBRARY : await releasedLibrary(options.library);
-  return options.scenario === "lost-majority"
-    ? loseMajority(options, show)
-    : new Simulation(options, library, show).run();
+  if (options.scenario === "lost-majority") return loseMajority(options, show);
+  // Only the clients of job queues run in their scenario, so that thousands of runs are affordable.
+  const operationsMax = options.scenario === "queues" ? 0 : options.operationsMax;
+  return new Simulation({ ...options, operationsMax }, library, show).run();
 }
 
 class Simulation {
@@ -168,6 +171,7 @@ class Simulation {
   readonly #backups: SimulatedBackups | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
   readonly #cache: CacheWorkload | undefined;
+  readonly #jobs: JobWorkload | undefined;
   readonly #leaderless: LeaderlessClients | undefined;
   readonly #members: MemberChanges;
   readonly #plan: readonly PlannedFault[];
@@ -223,6 +227,7 @@ class Simulation {
           replicas: profile.replicas,
           leaseDriftPercent: profile.leaseDriftPercent,
           lostAfterMs: profile.lostAfterMs,
+          redisOutage: profile.queues?.reconnects ? "reconnect" : undefined,
           historyMs: watch === undefined || (watch.hasForgetfulNode && number === 0) ? 0 : DEFAULT_HISTORY_MS,
           repairsLeaderless: profile.scenario !== "hints",
           coldDisk: cold && drawColdDisk(streamOf(seed, `disk of ${member.host}`), cold, faultsLeftMs),
@@ -354,6 +359,18 @@ class Simulation {
         trace: (event) => this.#trace.add(event),
       });
     }
+    if (profile.queues !== undefined) {
+      this.#jobs = new JobWorkload({
+        clock: this.#clock,
+        random: streamOf(seed, "jobs"),
+        profile: profile.queues,
+        machines: this.#machines.slice(0, founders.length),
+        isMember: (machine) => this.#members.machines.includes(machine),
+        isUpgraded: this.#isUpgraded,
+        networkOf: (host) => this.#networkOf(host),
+        observe: (operation) => this.#observe("job", operation),
+      });
+    }
     if (profile.isLeaderless) {
       this.#leaderless = new LeaderlessClients({
         clock: this.#clock,
@@ -374,7 +391,7 @@ class Simulation {
       replicas: profile.replicas,
       // With fewer nodes than replicas, some shard could not lose any node.
       atLeast: profile.replicas,
-      scenario: profile.scenario,
+      scenario: profile.queues === undefined ? profile.scenario : "splits",
       sharesGroups: profile.groups !== undefined,
       faults: () => this.#faults,
       trace: this.#traceEvent,
@@ -425,9 +442,10 @@ class Simulation {
       shards: profile.shards,
       checks: this.#checks.splits,
     });
-    if (profile.groups !== undefined && options.faults?.length !== 0 && !profile.sparesSplits)
+    const hasAimedFaults = (profile.queues === undefined ? options.faults : profile.kinds)?.length !== 0;
+    if (profile.groups !== undefined && hasAimedFaults && !profile.sparesSplits)
       this.#splitFaults = new SplitFaults({ ...splitting, network: this.#network, faults: this.#faults });
-    if (profile.scenario === "transactions" && options.faults?.length !== 0) {
+    if (["transactions", "queues"].includes(profile.scenario) && hasAimedFaults) {
       const aimed = {
         ...splitting,
         random: streamOf(seed, "batches"),
@@ -435,6 +453,9 @@ class Simulation {
         faults: this.#faults,
       };
       this.#batchFaults = new BatchFaults(aimed);
+      const outageMs = profile.queues?.outageMs ?? 0;
+      const startMs = faultsFromMs + (profile.faultsMs - faultsFromMs - outageMs) / 2;
+      if (outageMs > 0) this.#faults.after(startMs, () => causeTotalOutage(aimed, outageMs));
     }
     this.#idleLearners = new IdleLearners({
       clock: this.#clock,
@@ -508,6 +529,7 @@ class Simulation {
         ...(this.#batches && { batches: this.#batches.batches }),
         ...this.#watches?.counts,
         ...this.#backups?.counts,
+        ...this.#jobs?.counts,
         ...this.#diskWaits?.counts,
         ...(this.#cache && { evictions: this.#cache.evictions }),
       },
@@ -551,6 +573,7 @@ class Simulation {
     void this.#pipelined?.start();
     this.#watches?.start();
     this.#backups?.start();
+    void this.#jobs?.start();
     this.#clients.start(clients);
     const transactionClients = scenario === "transactions" ? TRANSACTION_CLIENTS_MAX : isShort ? 1 : clients;
     this.#transactions.start(Math.min(transactionClients, TRANSACTION_CLIENTS_MAX));
@@ -579,6 +602,7 @@ class Simulation {
       this.#collections.isDone &&
       this.#keyspaces.isDone &&
       this.#cache?.isDone !== false &&
+      this.#jobs?.isDone !== false &&
       this.#lastingKeys?.isDone !== false &&
       this.#pipelined?.isDone !== false &&
       this.#watches?.isDone !== false &&
@@ -615,6 +639,7 @@ class Simulation {
     if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
       await this.#cutOffQuiescedLeader();
     if (this.#cache !== undefined) await this.#checkCache(this.#cache);
+    if (this.#jobs !== undefined) await this.#checkJobs(this.#jobs);
     await this.#compareReplicas();
     if (this.#batches !== undefined) await this.#checkBatches(this.#batches);
     await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
@@ -639,7 +664,17 @@ class Simulation {
    * Whether the run has few clients and few steps after the faults, so that thousands of them are affordable.
    */
   get #isShort(): boolean {
-    return ["splits", "transactions"].includes(this.#profile.scenario);
+    return ["splits", "transactions", "queues"].includes(this.#profile.scenario);
+  }
+
+  async #checkJobs(jobs: JobWorkload): Promise<void> {
+    const { reconnects } = this.#profile.queues!;
+    const hasClockJumps = this.#faults.counts.jump !== undefined;
+    jobs.check(
+      this.healthy.map(({ name }) => name),
+      { reconnects, hasClockJumps },
+    );
+    await this.#until(() => jobs.isDone, EQUAL_MS, "the job queues were read");
   }
 
   async #checkCache(cache: CacheWorkload): Promise<void> {
@@ -674,6 +709,7 @@ class Simulation {
     this.#collections.stop();
     this.#keyspaces.stop();
     this.#cache?.stop();
+    this.#jobs?.stop();
     this.#lastingKeys?.stop();
     this.#pipelined?.stop();
     this.#watches?.stop();
@@ -910,6 +946,7 @@ class Simulation {
     let deadlineMs = startMs + limitMs;
     const check = (): void => {
       this.#checks.checkAll();
+      this.#jobs?.observe();
       for (const machine of this.#machines) {
         this.#observeLogs(machine);
         this.#diskWaits?.observe(machine);
@@ -954,6 +991,7 @@ class Simulation {
   readonly #traceEvent = (event: string): void => {
     if (event.endsWith(NODE_LOGS.installedSnapshot)) this.#snapshots++;
     this.#trace.add(event);
+    this.#jobs?.observe();
     this.#faults.onEvent(event);
   };
 
@@ -1021,7 +1059,7 @@ class Simulation {
    */
   async #compareContents(): Promise<void> {
     const random = streamOf(this.#options.seed, "contents");
-    while (!this.#clients.isDone) {
+    while (!this.#clients.isDone || this.#jobs?.isRunning) {
       await this.#sleep(random.float() * 2 * CONTENT_MS);
       const shard = shardId(random.below(this.#profile.shards));
       for (const machine of this.#machines) this.#checks.checkContent(machine, shard);

@@ -1,22 +1,30 @@
 import { expect, test } from "bun:test";
-import { problemOfQueue, type QueueOperation } from "./queue-history.ts";
+import { problemOfJobs, problemOfQueue, type QueueOperation } from "./queue-history.ts";
 
 /**
- * Each step is a kind, its elements, and `?` for an unknown outcome or `!` for a refusal. The steps do not
- * overlap.
+ * Each step is a kind, its elements, and `?` for an unknown outcome or `!` for a refusal. `~` marks an open
+ * receipt, and `<` a returned one. The steps do not overlap.
  */
-function problemOf(steps: string, queued = "", kept = ""): string | undefined {
-  const history = steps.split(", ").map((step, at): QueueOperation => {
-    const [kind, elements = ""] = step.replace(/[?!]/, "").split(" ");
+function historyOf(steps: string): QueueOperation[] {
+  return steps.split(", ").map((step, at): QueueOperation => {
+    const [kind, elements = ""] = step.replace(/[?!~<]/, "").split(" ");
     return {
       kind: kind as QueueOperation["kind"],
       elements: [...elements],
       outcome: step.includes("?") ? "unknown" : step.includes("!") ? "aborted" : "committed",
       invokedAtMs: 2 * at,
       returnedAtMs: 2 * at + 1,
+      ...(/[~<]/.test(step) && { receipt: step.includes("~") ? "open" : "returned" }),
     };
   });
-  return problemOfQueue(history, { queued: [...queued], kept: [...kept] });
+}
+
+function problemOf(steps: string, queued = "", kept = ""): string | undefined {
+  return problemOfQueue(historyOf(steps), { queued: [...queued], kept: [...kept] });
+}
+
+function problemOfRedelivery(steps: string, queued = ""): string | undefined {
+  return problemOfJobs(historyOf(steps), [...queued], true);
 }
 
 test("operations of unknown outcome may or may not take effect, and may do so late", () => {
@@ -42,4 +50,35 @@ test("duplicates, refused pushes and changes of order are reported", () => {
   expect(problemOf("push a, push b, take b, take a")).toContain("b has overtaken");
   expect(problemOf("push ab, take b", "a")).toContain("b has overtaken");
   expect(problemOf("push ab", "ba")).toContain("b has overtaken");
+});
+
+test("with redelivery, a pop of unknown outcome explains a late element, but no loss", () => {
+  expect(problemOfRedelivery("push ab, take?, take b, take a")).toBeUndefined();
+  expect(problemOfRedelivery("push a, take?, take", "a")).toBeUndefined();
+  expect(problemOfRedelivery("push? a, take")).toBeUndefined();
+  expect(problemOfRedelivery("push ab, take?, take b")).toContain("a is lost");
+  expect(problemOfRedelivery("push abc, take?, take c", "ab")).toContain("b was passed over");
+  expect(problemOfRedelivery("push ab, take b, take?, take a")).toContain("a was passed over");
+  expect(problemOfRedelivery("push ab", "ba")).toContain("a was passed over");
+  expect(problemOfRedelivery("push! a, take a")).toContain("no push");
+});
+
+test("only a delivery that its node could not confirm may be repeated", () => {
+  expect(problemOfRedelivery("push ab, take~ a, take b, take~ a", "a")).toBeUndefined();
+  expect(problemOfRedelivery("push a, take~ a")).toBeUndefined();
+  expect(problemOfRedelivery("push a, take?, take a, take a")).toContain("a is duplicated");
+  expect(problemOfRedelivery("push a, take~ a, take a", "a")).toContain("a is duplicated");
+});
+
+test("a reply to a client that is known to have left is no delivery", () => {
+  expect(problemOfRedelivery("push a, take< a, take a")).toBeUndefined();
+  expect(problemOfRedelivery("push a, take< a")).toContain("a is lost");
+  expect(problemOfRedelivery("push? a, take< a")).toContain("a is lost");
+});
+
+test("without redelivery, nil neither hides a taken element nor passes over a queued one", () => {
+  const problemOfPlain = (steps: string, queued = "") => problemOfJobs(historyOf(steps), [...queued], false);
+  expect(problemOfPlain("push a, take?, take")).toBeUndefined();
+  expect(problemOfPlain("push a, take")).toContain("a is lost");
+  expect(problemOfPlain("take?, push a, take", "a")).toContain("a was passed over");
 });

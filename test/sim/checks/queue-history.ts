@@ -15,6 +15,11 @@ export interface QueueOperation {
   readonly outcome: Outcome;
   readonly invokedAtMs: number;
   readonly returnedAtMs: number;
+  /**
+   * For a pop with redelivery. `open`: its elements may return to the queue although they were delivered.
+   * `returned`: they must return, because the node knew that the client had left.
+   */
+  readonly receipt?: "open" | "returned";
 }
 
 /** What the queue holds after the history. */
@@ -28,6 +33,12 @@ interface Element {
   readonly push: QueueOperation;
   /** The acknowledged pop that returned it. */
   pop?: QueueOperation;
+}
+
+/** An element that had left the queue by `atMs`, although no known pop had taken it. */
+interface Absence {
+  readonly name: string;
+  readonly atMs: number;
 }
 
 /** `history` is in the order of invocation. Returns the first violation. */
@@ -70,6 +81,70 @@ export function problemOfQueue(
   );
 }
 
+/**
+ * Checks a queue whose pops are known by what the nodes wrote to their sockets. With redelivery, a pop of
+ * unknown outcome explains no loss. It explains only that one element was absent for a while.
+ */
+export function problemOfJobs(
+  history: readonly QueueOperation[],
+  queued: readonly string[],
+  redelivers: boolean,
+): string | undefined {
+  const problem = redelivers
+    ? problemOfCopies(history, queued)
+    : problemOfQueue(history, { queued, kept: [] });
+  if (problem !== undefined) return problem;
+  const unknownPops = history.filter(({ kind, outcome }) => kind === "take" && outcome === "unknown");
+  const absence = unexplained(absencesOf(history, queued), redelivers ? unknownPops : []);
+  return absence && `element ${absence.name} was passed over, although no pop can have held it`;
+}
+
+/** With redelivery, each element is delivered or queued, and only an unconfirmed delivery is repeated. */
+function problemOfCopies(history: readonly QueueOperation[], queued: readonly string[]): string | undefined {
+  const pushes = history.filter(({ kind, outcome }) => kind === "push" && outcome !== "aborted");
+  const pops = history.filter(({ kind }) => kind === "take");
+  const elementsIn = (operations: readonly QueueOperation[]) =>
+    operations.flatMap(({ elements }) => elements);
+  const seen = new Set([...elementsIn(pops), ...queued]);
+  const [invented] = seen.difference(new Set(elementsIn(pushes)));
+  if (invented !== undefined) return `element ${invented} exists, but no push can have added it`;
+  const final = [...elementsIn(pops.filter(({ receipt }) => receipt === undefined)), ...queued];
+  const repeated = final.find((name, at) => final.indexOf(name) < at);
+  if (repeated !== undefined) return `element ${repeated} is duplicated, although its node could confirm it`;
+  const added = seen.union(new Set(elementsIn(pushes.filter(({ outcome }) => outcome === "committed"))));
+  const delivered = elementsIn(pops.filter(({ receipt }) => receipt !== "returned"));
+  const [lost] = added.difference(new Set([...delivered, ...queued]));
+  return lost && `element ${lost} is lost: it was written to no open socket, and is not queued`;
+}
+
+/**
+ * The elements that left the queue before their first delivery: a pop returned nil or a later element, or
+ * they are out of order in the end.
+ */
+function absencesOf(history: readonly QueueOperation[], queued: readonly string[]): Absence[] {
+  const pops = history.filter(({ kind, outcome }) => kind === "take" && outcome === "committed");
+  const all = history.flatMap((push) =>
+    push.kind === "push" ? push.elements.map((name): Element => ({ name, push })) : [],
+  );
+  return all.flatMap((element, position) => {
+    const { name, push } = element;
+    const takenAtMs = pops.find(({ elements }) => elements.includes(name))?.invokedAtMs;
+    const rank = queued.indexOf(name);
+    if (takenAtMs === undefined && rank < 0) return [];
+    const later = new Set(
+      all.slice(position + 1).flatMap((other) => (precedes(element, other) ? other.name : [])),
+    );
+    const passes = ({ elements, invokedAtMs }: QueueOperation): boolean =>
+      elements.length === 0
+        ? push.outcome === "committed" && push.returnedAtMs < invokedAtMs
+        : elements.some((other) => later.has(other));
+    const atMs = Math.min(...pops.filter(passes).map(({ returnedAtMs }) => returnedAtMs));
+    if (atMs < (takenAtMs ?? Number.POSITIVE_INFINITY)) return { name, atMs };
+    const isBehind = takenAtMs === undefined && queued.slice(0, rank).some((other) => later.has(other));
+    return isBehind ? { name, atMs: Number.MAX_VALUE } : [];
+  });
+}
+
 function problemOfOrder(all: readonly Element[], queued: readonly string[]): string | undefined {
   for (const [position, first] of all.entries()) {
     for (const second of all.slice(position + 1)) {
@@ -99,10 +174,18 @@ function problemOfLosses(
     const atMs = Math.min(Number.MAX_VALUE, ...later.flatMap(({ pop }) => pop?.returnedAtMs ?? []));
     return { name: lost.name, atMs };
   });
-  const lost = deadlines
+  const lost = unexplained(deadlines, unknownPops);
+  return lost && `element ${lost.name} is lost: it has left the queue, and no consumer can have received it`;
+}
+
+/** The first absence for which no pop of unknown outcome is left that was sent in time. */
+function unexplained(
+  absences: readonly Absence[],
+  unknownPops: readonly QueueOperation[],
+): Absence | undefined {
+  return absences
     .toSorted((a, b) => a.atMs - b.atMs)
     .find(({ atMs }, rank) => rank >= unknownPops.length || unknownPops[rank]!.invokedAtMs > atMs);
-  return lost && `element ${lost.name} is lost: it has left the queue, and no consumer can have received it`;
 }
 
 /** Whether `first`, which was sent before `second`, must also be before it in the queue. */

@@ -69,8 +69,16 @@ export class RedisConnection implements ConnectionHandler {
     return new Promise((resolve) => this.#options.network.clock.timer(delayMs, resolve));
   }
 
-  close(): void {
-    this.#connection?.destroy();
+  /** Reads nothing for a while. */
+  stall(durationMs: number): void {
+    const connection = this.#connection;
+    connection?.pause();
+    this.#process.timer(durationMs, () => connection?.resume());
+  }
+
+  /** The node sees a reset after `destroy`, and the end of the stream after `finish`. */
+  close(how: "destroy" | "finish" = "destroy"): void {
+    this.#connection?.[how]();
     this.#connection = undefined;
     this.#isOpen = false;
     this.#received = "";

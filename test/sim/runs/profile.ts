@@ -6,6 +6,7 @@ import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts"
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { ColdProfile } from "./cold-profile.ts";
 import type { SimulationOptions } from "./options.ts";
+import { drawQueues, type QueuesProfile } from "./queues-profile.ts";
 import { drawSplits } from "./splits-profile.ts";
 import { drawTransactions } from "./transactions-profile.ts";
 import { drawBackup, drawWatch, FEW_WATCHERS, type WatchProfile } from "./watch-profile.ts";
@@ -61,6 +62,8 @@ export interface Profile {
   readonly collectionBytes: number;
   /** Without watchers, nodes keep no history. */
   readonly watch?: WatchProfile;
+  /** With it, the clients of job queues replace all others. */
+  readonly queues?: QueuesProfile;
   /** Without it, no request waits for a read from the disk. */
   readonly cold?: ColdProfile;
   readonly sizes: Pick<
@@ -183,7 +186,14 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
 
 /** A third of the runs of these scenarios have watchers. */
 const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn", "upgrade"];
-const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "transactions", "watch", "backup", "writes"];
+const WITH_FEW_CLIENTS: readonly Scenario[] = [
+  "splits",
+  "transactions",
+  "watch",
+  "backup",
+  "writes",
+  "queues",
+];
 
 /** The fault kinds that a scenario needs. */
 const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
@@ -204,6 +214,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   watch: [],
   backup: [],
   writes: [],
+  queues: [],
   "lost-majority": [],
 };
 
@@ -222,6 +233,7 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
   transactions: drawTransactions,
   watch: drawWatch,
   backup: drawBackup,
+  queues: drawQueues,
   writes: (random, { sizes }) => ({
     nodes: 3,
     joiners: 0,

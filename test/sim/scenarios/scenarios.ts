@@ -63,10 +63,15 @@ export const SCENARIOS = [
    * and all lose power.
    */
   "writes",
+  /**
+   * Only producers and blocked workers run, with and without redelivery. The network records which replies
+   * reach their sockets.
+   */
+  "queues",
 ] as const;
 
 /**
- * In the scenarios `splits` and `transactions`, the cluster has data by this time, and splits and faults
+ * In the scenarios `splits`, `transactions` and `queues`, the cluster has data by this time, and splits and faults
  * begin.
  */
 export const SPLITS_FROM_MS = 900;

@@ -52,6 +52,7 @@ export interface MachineOptions {
   /** The clock drift that the node is configured for. Without it there are no leases. */
   readonly leaseDriftPercent?: number;
   readonly lostAfterMs?: number;
+  readonly redisOutage?: NodeConfig["redisOutage"];
   /** How long applied entries are kept for watchers. Default 0, so that logs are compacted within a run. */
   readonly historyMs?: number;
   /** Whether the replicas of leaderless keyspaces are compared during the run. Default true. */
@@ -235,6 +236,7 @@ export class SimulatedMachine implements ReplySink {
       ...(joins ? { seeds: members.filter(({ id }) => id !== member.id).map(({ address }) => address) } : {}),
       ...(joins ? {} : { shards, groups, replicas }),
       replaces: this.replaces,
+      redisOutage: this.#options.redisOutage,
       logLevel: "error",
       historyMs: this.#options.historyMs ?? 0,
       timings: { leaseDriftPercent, lostAfterMs },

@@ -21,6 +21,7 @@ import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { LongFrames, messageFrames, singleMessages } from "./message-frames.ts";
 import type { SimulatedProcess } from "./process.ts";
+import { type SocketTap, TappedSocket } from "./tapped-socket.ts";
 
 /** The state of one direction between two machines. */
 export type LinkState = "open" | "stalled" | "refused";
@@ -62,6 +63,8 @@ export class MemoryNetwork {
    * borrowed.
    */
   onSend: Observer | undefined;
+  /** By a client's host: returns the observer of its next connection. */
+  readonly taps = new Map<string, () => SocketTap>();
   /** Called with all bytes that arrive. */
   readonly #observe: Observer;
   readonly #links = new Map<string, LinkState>();
@@ -205,6 +208,7 @@ export class MemoryNetwork {
     const address = `${toHost}:${port}`;
     const client = new Endpoint(this, process, handler, host, toHost, address);
     this.#endpoints.push(client);
+    const tap = this.taps.get(host)?.();
     const attempt = (): void => {
       if (client.isClosed) return;
       const links = [this.link(host, toHost), this.link(toHost, host)];
@@ -216,6 +220,7 @@ export class MemoryNetwork {
       } else {
         const server = new Endpoint(this, listener.process, listener.handler, toHost, host, `${host}:0`);
         this.#endpoints.push(server);
+        if (tap !== undefined) server.attachTap(tap);
         client.join(server);
         server.join(client);
         server.push({ kind: "opened" });
@@ -256,6 +261,7 @@ class Endpoint implements Connection {
   readonly #longFrames = new LongFrames();
   /** A message that the next one overtakes. */
   #overtaken: Uint8Array | undefined;
+  #socket: TappedSocket | undefined;
 
   constructor(
     network: MemoryNetwork,
@@ -278,7 +284,7 @@ class Endpoint implements Connection {
   }
 
   get queuedBytes(): number {
-    return Math.max(0, (this.#other?.arrivingBytes ?? 0) - SOCKET_BUFFER_BYTES);
+    return this.#socket?.queuedBytes ?? Math.max(0, (this.#other?.arrivingBytes ?? 0) - SOCKET_BUFFER_BYTES);
   }
 
   get arrivingBytes(): number {
@@ -289,8 +295,32 @@ class Endpoint implements Connection {
     this.#other = other;
   }
 
+  attachTap(tap: SocketTap): void {
+    this.#socket = new TappedSocket(tap);
+    tap.accepted(this.#process);
+  }
+
+  /** The other side has read some bytes, so a tapped socket has room for more. */
+  refill(): void {
+    const socket = this.#socket;
+    if (socket === undefined) return;
+    this.#process.run(() => {
+      if (this.isClosed || socket.queuedBytes === 0) return;
+      this.#transmit(socket.take(this.#other!.arrivingBytes));
+      if (socket.queuedBytes > 0) return;
+      if (this.#phase === "finishing") this.#end();
+      else this.drained();
+    });
+  }
+
   send(bytes: Uint8Array): void {
     if (this.#phase !== "open" || this.#process.isDead) return;
+    if (this.#socket !== undefined) {
+      const isFirst = this.#socket.queuedBytes === 0;
+      this.#socket.queue(bytes);
+      if (isFirst) this.#transmit(this.#socket.take(this.#other!.arrivingBytes));
+      return;
+    }
     const { onSend } = this.#network;
     if (onSend !== undefined)
       for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)])
@@ -352,13 +382,19 @@ class Endpoint implements Connection {
     if (this.#phase !== "open" || this.#process.isDead) return;
     this.#phase = "finishing";
     this.resume();
+    this.#socket?.tap.closed("node");
+    if (!this.#socket?.queuedBytes) this.#end();
+    if (!this.isClosed) this.#network.clock.timer(FINISH_STALL_MS, () => this.destroy());
+  }
+
+  #end(): void {
     this.#other?.push({ kind: "ended" });
     if (this.#otherEnded || this.#other === undefined) this.#close(undefined);
-    else this.#network.clock.timer(FINISH_STALL_MS, () => this.destroy());
   }
 
   destroy(): void {
     if (this.isClosed) return;
+    this.#socket?.tap.closed("node");
     this.#close(undefined);
     this.#other?.loseTail();
     this.#other?.push({ kind: "reset" });
@@ -425,6 +461,7 @@ class Endpoint implements Connection {
       if (wereQueued && this.#arrivingBytes <= SOCKET_BUFFER_BYTES) this.#other?.drained();
       if (this.isClosed) this.#answerLate();
       else this.#process.run(() => this.#arrive(item));
+      if (!this.isClosed) this.#other?.refill();
     }
     this.#schedule();
   }
@@ -441,6 +478,7 @@ class Endpoint implements Connection {
   }
 
   #arrive(item: Item): void {
+    if (item.kind === "reset" || item.kind === "ended") this.#socket?.tap.closed("client");
     if (item.kind === "reset") {
       this.#close(new Error(`${this.remote}: connection reset`));
     } else if (item.kind === "ended") {

@@ -1,0 +1,70 @@
+import { expect, test } from "bun:test";
+import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
+import { historyOf, type JobRequest, type JobRules, problemOfRequest } from "./job-requests.ts";
+
+const PLAIN: JobRules = { reconnects: false, hasClockJumps: false };
+const RECONNECT: JobRules = { ...PLAIN, reconnects: true };
+const SERVING = { endedAtMs: Number.POSITIVE_INFINITY };
+const TIMEOUT = new ErrorReply("TIMEOUT the write may have happened");
+const CLUSTERDOWN = new ErrorReply("CLUSTERDOWN no leader");
+
+/** A pop of two keys that is sent at time 0, with a timeout of a second. */
+function pop(reply: Reply, atMs: number, changes: Partial<JobRequest> = {}): JobRequest {
+  return {
+    ...{ name: "pop", keys: ["p", "q"], pushed: [], pop: { count: 2, timeoutMs: 1000 }, sentAtMs: 0 },
+    ...{ written: { reply, atMs, isLate: false }, close: undefined, node: SERVING, ...changes },
+  };
+}
+
+function closed(by: "client" | "node", atMs: number): JobRequest {
+  return pop(undefined, 0, { written: undefined, close: { by, atMs } });
+}
+
+test("a pop fails only after the outage limit, or once its node has ended", () => {
+  for (const error of [TIMEOUT, CLUSTERDOWN]) {
+    expect(problemOfRequest(pop(error, 2500), PLAIN)).toContain("gave up after 2500 ms");
+    expect(problemOfRequest(pop(error, 2500, { node: { endedAtMs: 2600 } }), PLAIN)).toContain("gave up");
+    expect(problemOfRequest(pop(error, 2500, { node: { endedAtMs: 2400 } }), PLAIN)).toBeUndefined();
+    expect(problemOfRequest(pop(error, 15_000), PLAIN)).toBeUndefined();
+  }
+});
+
+test("a clock that was set may end a session, which explains only an unknown outcome", () => {
+  const rules = { ...PLAIN, hasClockJumps: true };
+  expect(problemOfRequest(pop(TIMEOUT, 10), rules)).toBeUndefined();
+  expect(problemOfRequest(pop(CLUSTERDOWN, 10), rules)).toContain("gave up");
+});
+
+test("nil comes only after the pop's timeout", () => {
+  expect(problemOfRequest(pop(undefined, 1000), PLAIN)).toBeUndefined();
+  expect(problemOfRequest(pop(undefined, 500), PLAIN)).toContain("returned nil");
+});
+
+test("a node closes a connection only in place of TIMEOUT, and only with the setting", () => {
+  expect(problemOfRequest(closed("client", 10), PLAIN)).toBeUndefined();
+  expect(problemOfRequest(closed("node", 15_000), PLAIN)).toContain("lost its connection");
+  expect(problemOfRequest(closed("node", 15_000), RECONNECT)).toBeUndefined();
+  expect(problemOfRequest(closed("node", 2500), RECONNECT)).toContain("gave up");
+  expect(problemOfRequest(pop(TIMEOUT, 15_000), RECONNECT)).toContain("replaces");
+});
+
+test("an unanswered pop may have taken its count from each key, and LOADING has taken nothing", () => {
+  const requests = [closed("client", 10), pop(new ErrorReply("LOADING wait"), 20), pop(["p", "e1"], 30)];
+  const outcomes = (key: string) => historyOf(key, requests, PLAIN).map(({ outcome }) => outcome);
+  expect(outcomes("p")).toEqual(["unknown", "unknown", "aborted", "committed"]);
+  expect(outcomes("q")).toEqual(["unknown", "unknown", "aborted"]);
+});
+
+test("a receipt may stay open only if its node ended before it had time to confirm", () => {
+  const node = { endedAtMs: 5000 };
+  const taken = (atMs: number, key = "q") => pop([key, `e${atMs}`], atMs, { node, sentAtMs: atMs - 5 });
+  const receiptOf = (...requests: JobRequest[]) => historyOf("q", requests, PLAIN)[0]!.receipt;
+  expect(receiptOf(pop(["q", "e1"], 10))).toBeUndefined();
+  expect(receiptOf(taken(10))).toBe("open");
+  expect(receiptOf(taken(10), taken(100), taken(200))).toBe("open");
+  expect(receiptOf(taken(10), taken(100, "p"), taken(2000, "p"))).toBe("open");
+  expect(receiptOf(taken(10), taken(100), taken(2000))).toBeUndefined();
+  expect(receiptOf(pop(undefined, 0, { written: { reply: ["q", "e1"], atMs: 10, isLate: true } }))).toBe(
+    "returned",
+  );
+});
