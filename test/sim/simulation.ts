@@ -101,6 +101,9 @@ const QUIET_MS = 40_000;
  * first.
  */
 const WATCH_MS = 10_000;
+/** Longest time after the faults until all receipts are settled, with and without a node that has ended. */
+const RETURN_MS = 45_000;
+const ABANDON_MS = 10_000;
 /** Longest time until a backup is current, and for all restores. */
 const BACKUP_MS = 60_000;
 const ELECTION_TIMEOUT_MS = DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs;
@@ -668,11 +671,17 @@ class Simulation {
   }
 
   async #checkJobs(jobs: JobWorkload): Promise<void> {
+    const faultsEndedAtMs = this.#profile.faultsMs;
+    const leftMs = faultsEndedAtMs + (jobs.hasLostNode ? RETURN_MS : ABANDON_MS) - this.#clock.nowMs();
+    const isSettled = ({ components }: SimulatedMachine) =>
+      components !== undefined &&
+      [...components.host.replicas].every(({ machine }) => !machine?.data.receipts.count);
+    await this.#poll(() => this.healthy.every(isSettled), leftMs, "no receipt is open");
     const { reconnects } = this.#profile.queues!;
     const hasClockJumps = this.#faults.counts.jump !== undefined;
     jobs.check(
       this.healthy.map(({ name }) => name),
-      { reconnects, hasClockJumps },
+      { reconnects, hasClockJumps, faultsEndedAtMs },
     );
     await this.#until(() => jobs.isDone, EQUAL_MS, "the job queues were read");
   }

@@ -21,8 +21,10 @@ import {
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import { decodeMutations, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
+import { decodeReceipt } from "../../../src/data/receipts.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
+import { holdsReceipts, ownerOf } from "../../../src/replica/state/hidden-keyspaces.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { AppliedLogs, type EntryPlace } from "./applied-logs.ts";
 
@@ -172,6 +174,11 @@ function problemOfPart(
 }
 
 function lockedSinceMs(locks: Locks, mutation: Mutation): number | undefined {
+  // The lock of the popped key covers a new receipt.
+  if (mutation.kind === "put" && holdsReceipts(mutation.keyspace)) {
+    const { key } = decodeReceipt(mutation.value);
+    return lockedSinceMs(locks, { ...mutation, keyspace: ownerOf(mutation.keyspace), key });
+  }
   const own = isKeyMutation(mutation) ? lockHashOf(mutation.key) : ALL_KEYS;
   return locks.get(lockName(mutation.keyspace, own)) ?? locks.get(lockName(mutation.keyspace, ALL_KEYS));
 }

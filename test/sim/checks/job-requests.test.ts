@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
 import { historyOf, type JobRequest, type JobRules, problemOfRequest } from "./job-requests.ts";
 
-const PLAIN: JobRules = { reconnects: false, hasClockJumps: false };
+const PLAIN: JobRules = { reconnects: false, hasClockJumps: false, faultsEndedAtMs: 5000 };
 const RECONNECT: JobRules = { ...PLAIN, reconnects: true };
-const SERVING = { endedAtMs: Number.POSITIVE_INFINITY };
+const SERVING = { endedAtMs: Number.POSITIVE_INFINITY, resumedAtMs: [] };
 const TIMEOUT = new ErrorReply("TIMEOUT the write may have happened");
 const CLUSTERDOWN = new ErrorReply("CLUSTERDOWN no leader");
 
@@ -23,8 +23,12 @@ function closed(by: "client" | "node", atMs: number): JobRequest {
 test("a pop fails only after the outage limit, or once its node has ended", () => {
   for (const error of [TIMEOUT, CLUSTERDOWN]) {
     expect(problemOfRequest(pop(error, 2500), PLAIN)).toContain("gave up after 2500 ms");
-    expect(problemOfRequest(pop(error, 2500, { node: { endedAtMs: 2600 } }), PLAIN)).toContain("gave up");
-    expect(problemOfRequest(pop(error, 2500, { node: { endedAtMs: 2400 } }), PLAIN)).toBeUndefined();
+    expect(problemOfRequest(pop(error, 2500, { node: { ...SERVING, endedAtMs: 2600 } }), PLAIN)).toContain(
+      "gave up",
+    );
+    expect(
+      problemOfRequest(pop(error, 2500, { node: { ...SERVING, endedAtMs: 2400 } }), PLAIN),
+    ).toBeUndefined();
     expect(problemOfRequest(pop(error, 15_000), PLAIN)).toBeUndefined();
   }
 });
@@ -56,7 +60,7 @@ test("an unanswered pop may have taken its count from each key, and LOADING has 
 });
 
 test("a receipt may stay open only if its node ended before it had time to confirm", () => {
-  const node = { endedAtMs: 5000 };
+  const node = { ...SERVING, endedAtMs: 5000 };
   const taken = (atMs: number, key = "q") => pop([key, `e${atMs}`], atMs, { node, sentAtMs: atMs - 5 });
   const receiptOf = (...requests: JobRequest[]) => historyOf("q", requests, PLAIN)[0]!.receipt;
   expect(receiptOf(pop(["q", "e1"], 10))).toBeUndefined();
@@ -67,4 +71,14 @@ test("a receipt may stay open only if its node ended before it had time to confi
   expect(receiptOf(pop(undefined, 0, { written: { reply: ["q", "e1"], atMs: 10, isLate: true } }))).toBe(
     "returned",
   );
+});
+
+test("a serving node may leave a receipt open only in a long outage, or if a close follows its pause", () => {
+  const receiptOf = (changes: Partial<JobRequest>, rules = PLAIN) =>
+    historyOf("q", [pop(["q", "e1"], 1000, changes)], rules)[0]!.receipt;
+  const node = { ...SERVING, resumedAtMs: [1000] };
+  expect(receiptOf({}, { ...PLAIN, faultsEndedAtMs: 20_000 })).toBe("open");
+  expect(receiptOf({ node, close: { by: "client", atMs: 1010 } })).toBe("open");
+  expect(receiptOf({ node, close: { by: "client", atMs: 2000 } })).toBeUndefined();
+  expect(receiptOf({ close: { by: "client", atMs: 1010 } })).toBeUndefined();
 });

@@ -28,6 +28,8 @@ export interface JobRequest {
 export interface NodeLife {
   /** When the process died, began to stop, or was removed from the cluster. Infinite if it still serves. */
   endedAtMs: number;
+  /** When the process resumed after each of its pauses. */
+  readonly resumedAtMs: number[];
 }
 
 export interface JobRules {
@@ -35,6 +37,7 @@ export interface JobRules {
   readonly reconnects: boolean;
   /** Whether wall clocks were set, so that sessions and receipts may expire at any time. */
   readonly hasClockJumps: boolean;
+  readonly faultsEndedAtMs: number;
 }
 
 /** A node's clock may be this much faster than the simulator's. */
@@ -43,6 +46,10 @@ const CLOCK_RATE_MAX = 1.1;
 const PATIENCE_MS = 15_000;
 /** A node that can write to a group has repeated a failed confirmation within this time. */
 const CONFIRM_MS = 1000;
+/** Faults that last this long after a reply, and the recovery from them, may outlast its receipt. */
+const RECEIPT_MS = 15_000;
+/** A node that resumes from a pause waits about this long for a client's close before it confirms. */
+const CATCH_UP_MS = 100;
 
 /** Returns a violation by the way in which a request has ended. */
 export function problemOfRequest(request: JobRequest, rules: JobRules): string | undefined {
@@ -68,7 +75,9 @@ export function problemOfRequest(request: JobRequest, rules: JobRules): string |
   return `${name} gave up ${after}: ${error ?? "the node closed the connection"}`;
 }
 
-/** The history of one queue. A pop of unknown outcome appears once for each element that it may have taken. */
+/**
+ * The history of one queue. A pop of unknown outcome appears once for each element that it may have taken.
+ */
 export function historyOf(key: string, requests: readonly JobRequest[], rules: JobRules): QueueOperation[] {
   const own = requests.filter(({ keys }) => keys.includes(key));
   return own.flatMap((request): QueueOperation[] => {
@@ -92,18 +101,22 @@ function keyOf({ pop, keys, written }: JobRequest): string | undefined {
   return pop === undefined ? keys[0] : (written.reply as readonly string[] | undefined)?.[0];
 }
 
-/**
- * Whether the node may have failed to confirm a reply that it has written. No fault lasts until a receipt's
- * deadline, so the node must have ended before it could confirm.
- */
+/** Whether the node may have failed to confirm a reply that it has written. */
 function mayBeUnconfirmed(pop: JobRequest, requests: readonly JobRequest[], rules: JobRules): boolean {
-  const { written, close, node } = pop;
-  // A node that sees the client's close before it confirms cannot know whether the client got the reply.
-  if (rules.hasClockJumps || (close?.by === "client" && close.atMs === written!.atMs)) return true;
-  if (node.endedAtMs === Number.POSITIVE_INFINITY) return false;
-  const writeAfter = (atMs: number): number =>
-    requests.find((other) => other.node === node && other.sentAtMs > atMs && keyOf(other) === keyOf(pop))
+  const { close, node } = pop;
+  const { atMs } = pop.written!;
+  if (rules.hasClockJumps) return true;
+  // After a pause, the node cannot know whether a client that has closed its connection got the reply.
+  const followsPause = (timeMs: number) =>
+    node.resumedAtMs.some((ms) => ms <= timeMs && timeMs < ms + CATCH_UP_MS);
+  if (close?.by === "client" && followsPause(atMs) && followsPause(close.atMs)) return true;
+  const expiresAtMs =
+    atMs + RECEIPT_MS < rules.faultsEndedAtMs ? atMs + RECEIPT_MS : Number.POSITIVE_INFINITY;
+  const deadlineMs = Math.min(node.endedAtMs, expiresAtMs);
+  if (deadlineMs === Number.POSITIVE_INFINITY) return false;
+  const writeAfter = (timeMs: number): number =>
+    requests.find((other) => other.node === node && other.sentAtMs > timeMs && keyOf(other) === keyOf(pop))
       ?.written?.atMs ?? Number.POSITIVE_INFINITY;
   // The first later write shows that the node has reached the group. The confirmation precedes the second.
-  return writeAfter(writeAfter(written!.atMs) + CONFIRM_MS) >= node.endedAtMs;
+  return writeAfter(writeAfter(atMs) + CONFIRM_MS) >= deadlineMs;
 }

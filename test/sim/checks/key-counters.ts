@@ -5,6 +5,7 @@ import { hasExpired } from "../../../src/data/deadlines.ts";
 import { endOf } from "../../../src/data/field-expiry.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
 import { DATA_PREFIX_BYTES, EngineKeys, partsOf, SECTIONS } from "../../../src/replica/state/engine-keys.ts";
+import { holdsReceipts } from "../../../src/replica/state/hidden-keyspaces.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 interface Counts {
@@ -31,6 +32,8 @@ export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entr
   using entry = engine.iterate({ gte, lt, now: logTimeMs });
   while (entry.next() && entry.key[DATA_PREFIX_BYTES]! < SECTIONS.pages) {
     const { keyspace, key } = partsOf(entry.key);
+    // Nodes do not count receipts, and so would not update such a counter.
+    if (holdsReceipts(keyspace)) continue;
     const counts = scanned.get(keyspace) ?? noCounts();
     scanned.set(keyspace, counts);
     counts.keys++;

@@ -2,6 +2,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
 import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/replica/state/engine-keys.ts";
+import type { MachineDump } from "../../../src/replica/state/machine-dump.ts";
 
 /** Replicas with the same applied index must have the same digest. */
 export interface ReplicaDigest {
@@ -44,5 +45,7 @@ function withBigInts(_name: string, value: unknown): unknown {
 
 /** Each replica finishes its counters at a time of its own. `key-counters.ts` compares them with the data. */
 function withoutCounters(dump: unknown): unknown {
-  return (dump as unknown[]).filter((item) => !Object.hasOwn(Object(item), "counters"));
+  return (dump as unknown[]).flatMap((item): readonly unknown[] =>
+    Object.hasOwn(Object(item), "counters") ? ((item as MachineDump).receipts ?? []) : [item],
+  );
 }

@@ -1,4 +1,4 @@
-/** Checks that the keys of a replica agree with its pages and its expiry index. */
+/** Checks that the keys of a replica agree with its pages, its expiry index and its open receipts. */
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { usageOf } from "../../../src/data/collection-header.ts";
@@ -15,7 +15,8 @@ import {
   SECTIONS,
 } from "../../../src/replica/state/engine-keys.ts";
 import { FIRST_REVISION } from "../../../src/replica/state/group-data.ts";
-import { keyspaceShardOf } from "../../../src/replica/state/keyspace-shards.ts";
+import { holdsReceipts, ownerOf } from "../../../src/replica/state/hidden-keyspaces.ts";
+import { keyspaceShardOf, shardAt } from "../../../src/replica/state/keyspace-shards.ts";
 import { decodeDump } from "../../../src/replica/state/machine-dump.ts";
 import { checkStoredTree } from "./stored-tree.ts";
 
@@ -50,6 +51,7 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
   const { bank, logTimeMs, dump } = decodeMeta(replica.metaForSeal());
   const [gte, lt] = KEYS.span(shard, bank);
   const keyspaces = new Map<KeyspaceId | undefined, StoredKeyspace>();
+  const receiptRows = new Set<string>();
   let hasOverdueKeys = false;
   using entry = engine.iterate({ gte, lt, now: logTimeMs });
   while (entry.next()) {
@@ -58,6 +60,8 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
     if (!isValue && section !== SECTIONS.pages && section !== SECTIONS.expiry) continue;
     // In the other sections, the keyspace follows one byte later.
     const { keyspace, key } = partsOf(entry.key.subarray(isValue ? 0 : 1));
+    if (holdsReceipts(keyspace))
+      receiptRows.add(`${keyspaceShardOf(shard, ownerOf(keyspace))} ${nameOfBytes(key)}`);
     const stored = keyspaces.get(keyspace) ?? emptyKeyspace();
     keyspaces.set(keyspace, stored);
     if (isValue) {
@@ -76,7 +80,14 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
       stored.pages.set(number, pages.set(pageNumberOf(entry.key), Buffer.from(entry.value)));
     }
   }
-  const { withDependents } = decodeDump(dump);
+  const { withDependents, receipts = [] } = decodeDump(dump);
+  const open = receipts.flatMap(([name, place]) => (shardAt(place) === shard ? `${place} ${name}` : []));
+  const [stray] = receiptRows.symmetricDifference(new Set(open));
+  if (stray !== undefined)
+    return {
+      problem: `the receipt ${stray} is only in ${receiptRows.has(stray) ? "the engine" : "memory"}`,
+      hasOverdueKeys,
+    };
   for (const [keyspace, stored] of keyspaces) {
     const problem = problemOf(stored, withDependents.includes(keyspaceShardOf(shard, keyspace)));
     if (problem !== undefined) return { problem: `keyspace ${keyspace ?? 0}: ${problem}`, hasOverdueKeys };

@@ -52,6 +52,8 @@ export class JobWorkload {
   readonly #form: JobForm;
   readonly #keys: readonly string[];
   readonly #lives = new Map<SimulatedProcess, NodeLife & { readonly machine: SimulatedMachine }>();
+  /** When each paused process was last seen paused. */
+  readonly #pausedAtMs = new Map<SimulatedProcess, number>();
   /** The replies of these requests may be written after their clients have left. */
   readonly #requests: (() => JobRequest)[] = [];
   #isCreated = false;
@@ -76,7 +78,7 @@ export class JobWorkload {
     return this.#loops.isDone;
   }
 
-  /** Whether a node has ended that had clients. Only a deadline settles the receipts of such a node. */
+  /** Whether a node has ended that had clients. Only the timeout settles the receipts of such a node. */
   get hasLostNode(): boolean {
     return this.#lives.values().some(({ endedAtMs }) => endedAtMs < Number.POSITIVE_INFINITY);
   }
@@ -97,6 +99,11 @@ export class JobWorkload {
   observe(): void {
     const { clock, isMember } = this.#options;
     for (const [process, life] of this.#lives) {
+      if (process.isPaused) this.#pausedAtMs.set(process, clock.nowMs());
+      else if (this.#pausedAtMs.has(process)) {
+        life.resumedAtMs.push(this.#pausedAtMs.get(process)!);
+        this.#pausedAtMs.delete(process);
+      }
       if (life.endedAtMs < Number.POSITIVE_INFINITY) continue;
       if (process.isDead || life.machine.isStopping || !isMember(life.machine))
         life.endedAtMs = clock.nowMs();
@@ -229,7 +236,11 @@ export class JobWorkload {
     const { clock, machines, observe } = this.#options;
     const process = socket.process!;
     const machine = machines.find(({ name }) => name === connection.node)!;
-    const node = this.#lives.get(process) ?? { machine, endedAtMs: Number.POSITIVE_INFINITY };
+    const node = this.#lives.get(process) ?? {
+      machine,
+      endedAtMs: Number.POSITIVE_INFINITY,
+      resumedAtMs: [],
+    };
     this.#lives.set(process, node);
     const sentAtMs = clock.nowMs();
     const name = `${connection.name}: ${words[0]} ${sent.keys} of ${sentAtMs.toFixed(1)} ms`;

@@ -11,7 +11,9 @@ export interface WrittenReply {
   readonly isLate: boolean;
 }
 
-/** The replies that a node has written to the socket of a Redis client, whether or not the client read them. */
+/**
+ * The replies that a node has written to the socket of a Redis client, whether or not the client read them.
+ */
 export class SocketLog implements SocketTap {
   readonly bufferBytes: number;
   readonly replies: WrittenReply[] = [];

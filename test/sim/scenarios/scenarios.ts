@@ -71,8 +71,8 @@ export const SCENARIOS = [
 ] as const;
 
 /**
- * In the scenarios `splits`, `transactions` and `queues`, the cluster has data by this time, and splits and faults
- * begin.
+ * In the scenarios `splits`, `transactions` and `queues`, the cluster has data by this time, and splits and
+ * faults begin.
  */
 export const SPLITS_FROM_MS = 900;
 
