@@ -64,7 +64,7 @@ test.each(["UNAVAILABLE", "OVERLOADED"] as const)("with reconnect, %s becomes LO
 
 test("a failed SELECT still closes the connection, so that no write goes to the wrong database", async () => {
   const { server, client } = await start();
-  fail(server, "UNAVAILABLE");
+  fail(server, "SHUTTING_DOWN");
   client.write("SELECT 1\r\nSET a 1\r\n");
   expect(await client.end()).toBe(LOADING);
 });
