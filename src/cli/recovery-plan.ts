@@ -90,6 +90,7 @@ export function planRecovery(
   for (const [shard, newest] of sources) {
     if (
       newest === undefined ||
+      isIncomplete(newest) ||
       (isEmpty(newest) &&
         shard !== SYSTEM_SHARD &&
         newest.replica.voters.some((id) => !answering.some((node) => node.id === id)))
@@ -98,14 +99,14 @@ export function planRecovery(
       if (holder !== undefined) {
         return `${holder.id} is down, and may have ${nameOf(shard)}. Start it, or name it as lost too.`;
       }
-      gone.push(shard);
-      // An empty voter restarts the group itself.
+      if (newest === undefined || isEmpty(newest)) gone.push(shard);
+      // An empty voter restarts the group itself, and an incomplete replica continues with what it has.
       if (newest !== undefined)
         groups.push({
           ...shardRow(rangeOf(newest.replica), shard),
           from: newest.id,
           address: newest.address,
-          completeUntilMs: 0,
+          completeUntilMs: isEmpty(newest) ? 0 : (newest.replica.logTimeMs ?? 0),
           isComplete: false,
         });
       continue;
@@ -170,11 +171,16 @@ export function planRecovery(
 function newestOf(shard: number, answering: ClusterStatus["nodes"]): Survivor | undefined {
   const survivors = answering.flatMap(({ id, address, status }): Survivor[] => {
     const replica = status!.shards.find((row) => row.shard === shard);
-    // A replica without members never had the data.
-    return replica === undefined || replica.voters.length === 0 ? [] : [{ id, address, replica }];
+    if (replica === undefined) return [];
+    const survivor = { id, address, replica };
+    return isIncomplete(survivor) && (isEmpty(survivor) || shard === SYSTEM_SHARD) ? [] : [survivor];
   });
   return survivors.sort(
-    (a, b) => Number(isEmpty(a)) - Number(isEmpty(b)) || firstShardOf(b) - firstShardOf(a) || byLog(a, b),
+    (a, b) =>
+      Number(isIncomplete(a)) - Number(isIncomplete(b)) ||
+      Number(isEmpty(a)) - Number(isEmpty(b)) ||
+      firstShardOf(b) - firstShardOf(a) ||
+      byLog(a, b),
   )[0];
 }
 
@@ -201,6 +207,8 @@ function mustWait(
 }
 
 const isEmpty = ({ replica }: Survivor): boolean => replica.lastIndex === 0;
+/** A new replica that does not know the members yet. It has at most the start of the log. */
+const isIncomplete = ({ replica }: Survivor): boolean => replica.voters.length === 0;
 const firstShardOf = ({ replica }: Survivor): number => replica.group?.first ?? replica.shard;
 
 /** Whether so many of `voters` are in `some` that the others can't decide. */

@@ -249,6 +249,7 @@ export async function buildComponents(
     host,
     membership,
     log: env.log,
+    network: services.peers,
     isConnected: (node) => services.peers.isConnected(node),
     save: (lost) => identityFile.saveLost(lost),
     storeRange: (replica) => replicas.storeRange(replica),

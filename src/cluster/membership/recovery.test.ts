@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { errorResponse } from "../../../protocol/errors.ts";
 import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Configuration } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -34,6 +35,7 @@ function setUp() {
     const replica = {
       members: { voters: [n1, n2, n3], outgoing: [], learners: [] } as Configuration,
       isLeader: false,
+      status: () => ({ lastIndex: 0 }),
       committedMembers: undefined as object | undefined,
       continueAlone: (index: LogIndex) => {
         events.push(`${name} after ${index}`);
@@ -63,6 +65,7 @@ function setUp() {
     },
     membership,
     log: { warn: () => {} },
+    network: { forward: (_node, _request, sink, id) => sink.reply(id, errorResponse("UNAVAILABLE", "down")) },
     isConnected: (node) => connected.has(node),
     save: (nodes) => {
       events.push(`saved ${nodes}`);
@@ -140,6 +143,10 @@ test("a voter without data restarts its group although most of its outdated memb
 test("a shard of which nothing is left starts again on this node, unless another node may have it", () => {
   const { begin, events, membership, replicas } = setUp();
   const replica = replicas.get(GROUP)!;
+  replica.members = { voters: [], outgoing: [], learners: [] };
+  replicas.set(GROUP, replica);
+  // A member that does not tell what it has may have everything.
+  expect(begin([n3], GROUP)()).toMatchObject({ message: expect.stringContaining("n2 may still have") });
   replicas.delete(GROUP);
   expect(begin([n2, n3], GROUP)()).toMatchObject({ error: "BAD_REQUEST" });
   const current = { term: 1, index: 40, voters: [n2, n3], outgoing: [], learners: [] };
@@ -152,7 +159,6 @@ test("a shard of which nothing is left starts again on this node, unless another
   expect(JSON.parse(events.at(-1)!)).toEqual({ kind: "changeReplicas", changes: [change] });
   expect(answer()).toBeUndefined();
   // The node has created the replica that the metadata assigns to it.
-  replica.members = { voters: [], outgoing: [], learners: [] };
   replicas.set(GROUP, replica);
   expect(answer()).toBeUndefined();
   expect(events.at(-1)).toBe("group 1 after 40");

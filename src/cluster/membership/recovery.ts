@@ -27,7 +27,8 @@ import {
   SYSTEM_GROUP,
   shardOfGroup,
 } from "../../../protocol/ids.ts";
-import type { ClientResponse, Recover } from "../../../protocol/messages.ts";
+import type { ClientResponse, Recover, ShardStatus } from "../../../protocol/messages.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import { formatRange, hasShard } from "../../../protocol/shard-range.ts";
 import type { Log } from "../../env/env.ts";
 import { hasLostMajority, membersOf } from "../../raft/configuration.ts";
@@ -43,6 +44,7 @@ export interface RecoveryDependencies {
   readonly host: Pick<ReplicaHost, "group" | "replicas" | "systemReplica">;
   readonly membership: Pick<Membership, "metadata" | "lost" | "shutOut">;
   readonly log: Pick<Log, "warn">;
+  readonly network: Pick<PeerNetwork, "forward">;
   readonly isConnected: (node: NodeId) => boolean;
   /** Saves all lost nodes durably. Returns `false` if the disk is full. */
   readonly save: (lost: readonly NodeId[]) => boolean;
@@ -51,6 +53,12 @@ export interface RecoveryDependencies {
   /** The membership has shut out nodes: closes their connections. */
   readonly shutOut: () => void;
 }
+
+/** Returns `undefined` until the response is known. */
+type Answer = () => ClientResponse | undefined;
+
+/** The replicas of the nodes that were asked for their status. `undefined`: the node has not told. */
+type Inventory = ReadonlyMap<NodeId, readonly ShardStatus[] | undefined>;
 
 const DONE = { kind: "boolean", value: true } as const;
 
@@ -65,9 +73,32 @@ export class Recovery {
    * Begins a recovery. Returns what to call for its answer: that returns `undefined` until all groups have a
    * committed configuration.
    */
-  begin({ lost, groups }: Recover): () => ClientResponse | undefined {
-    let refusal = this.#refusalOf(lost) ?? this.#shutOut(lost);
-    for (const group of groups) if (!this.#isInside(group, groups)) refusal ??= this.#continueAlone(group);
+  begin(request: Recover): Answer {
+    const { self, network } = this.#deps;
+    const refusal = this.#refusalOf(request.lost) ?? this.#shutOut(request.lost);
+    if (refusal !== undefined) return () => refusal;
+    // The metadata also lists members that have not received their group yet. Only they can tell.
+    const lacking = request.groups.filter((group) => group !== SYSTEM_GROUP && this.#lacks(group));
+    const asked = new Set(
+      lacking.flatMap((group) => this.#survivorsOf(group)).filter((node) => node !== self),
+    );
+    const inventory = new Map<NodeId, readonly ShardStatus[] | undefined>();
+    for (const node of asked) {
+      const reply = (_id: number, response: ClientResponse): void =>
+        void inventory.set(node, response.kind === "nodeStatus" ? response.status.shards : undefined);
+      network.forward(node, { kind: "status", scope: "node" }, { reply }, 0);
+    }
+    let answer = asked.size === 0 ? this.#continueAll(request, inventory) : undefined;
+    return () => {
+      if (inventory.size === asked.size) answer ??= this.#continueAll(request, inventory);
+      return answer?.();
+    };
+  }
+
+  #continueAll({ lost, groups }: Recover, inventory: Inventory): Answer {
+    let refusal: ClientResponse | undefined;
+    for (const group of groups)
+      if (!this.#isInside(group, groups)) refusal ??= this.#continueAlone(group, inventory);
     if (refusal !== undefined) return () => refusal;
     const { self, host, membership } = this.#deps;
     const isRemoved = (node: NodeId) => membership.metadata.nodes[node]?.state === "removed";
@@ -88,7 +119,7 @@ export class Recovery {
         isEmptyVoter(replica) ||
         hasLostMajority(replica.members, membership.lost)
       )
-        this.#continueAlone(group);
+        this.#continueAlone(group, inventory);
       if (replica.committedMembers === undefined) return false;
       if (group === SYSTEM_GROUP || !replica.isOnlyMember) return true;
       return repeatMissedSplits(replica, membership.metadata.shards, groups, isOtherSurvivor);
@@ -147,13 +178,13 @@ export class Recovery {
     return undefined;
   }
 
-  #continueAlone(group: GroupId): ClientResponse | undefined {
+  #continueAlone(group: GroupId, inventory: Inventory): ClientResponse | undefined {
     const { self, host, membership, log } = this.#deps;
     const name = group === SYSTEM_GROUP ? "the system group" : `shard ${shardOfGroup(group)}`;
     const replica = host.group(group);
     if (replica === undefined && !this.#isRecorded(group)) return this.#recordSplit(shardOfGroup(group));
-    if (replica === undefined || replica.members.voters.length === 0) {
-      const holder = this.#holderOf(group);
+    if (replica === undefined || this.#lacks(group)) {
+      const holder = this.#holderOf(group, inventory);
       if (holder !== undefined) {
         return errorResponse(
           "BAD_REQUEST",
@@ -183,13 +214,33 @@ export class Recovery {
     return undefined;
   }
 
-  /** A node that is not lost and has the group, as far as the metadata tells. */
-  #holderOf(group: GroupId): NodeId | undefined {
+  /** Whether this node has no replica of the group, or a new one that does not know the members yet. */
+  #lacks(group: GroupId): boolean {
+    return !this.#deps.host.group(group)?.members.voters.length;
+  }
+
+  /**
+   * A surviving member that may have more of the group than this node. A new member has at most the start of
+   * the log, which is committed and so the same on all nodes.
+   */
+  #holderOf(group: GroupId, inventory: Inventory): NodeId | undefined {
+    const survivors = this.#survivorsOf(group);
+    if (group === SYSTEM_GROUP) return survivors[0];
+    const own = this.#deps.host.group(group)?.status();
+    const hasMore = ({ shard, voters, lastIndex }: ShardStatus): boolean =>
+      shard === shardOfGroup(group) && (voters.length > 0 || lastIndex > (own?.lastIndex ?? 0));
+    return survivors.find((node) =>
+      node === this.#deps.self ? own === undefined : (inventory.get(node)?.some(hasMore) ?? true),
+    );
+  }
+
+  /** The members of the group that are not lost, as far as the metadata tells. */
+  #survivorsOf(group: GroupId): readonly NodeId[] {
     const { membership } = this.#deps;
     const { nodes, shards } = membership.metadata;
     const current = group === SYSTEM_GROUP ? undefined : shards[shardOfGroup(group)]?.current;
     const members = current === undefined ? Object.keys(nodes).map(nodeId) : membersOf(current);
-    return members.find((node) => !membership.lost.has(node));
+    return members.filter((node) => !membership.lost.has(node));
   }
 
   /** Assigns a group without any replica to this node, which then creates an empty one. */
