@@ -76,7 +76,8 @@ test("of two requests for the same name, the later one learns that the keyspace 
   const { apply, handlers } = setUp();
   const late = handlers.createKeyspace.decide(create("a", 2));
   if (late.kind !== "proposal") throw new Error(`found ${late.kind}`);
-  expect(late.fault?.()).toBeUndefined();
+  // If the index of its entry were applied now, a new leader would have replaced the entry.
+  expect(late.fault?.()).toMatchObject({ error: "TIMEOUT" });
   apply(CREATE_A);
   apply({ ...CREATE_A, token: 2 });
   expect(late.answer()).toBeUndefined();

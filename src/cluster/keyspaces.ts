@@ -196,7 +196,7 @@ function create(
     mode === "quorum"
       ? ({ kind: "createKeyspace", name, token, quorum: quorum ?? DEFAULT_QUORUM_SETTINGS } as const)
       : raft;
-  return fault() ?? { kind: "proposal", command, answer, fault };
+  return fault() ?? { kind: "proposal", command, answer, fault: () => fault() ?? SUPERSEDED };
 }
 
 function change(keyspaces: Keyspaces, { id, read, write }: ChangeKeyspace): ClientResponse | Proposal {

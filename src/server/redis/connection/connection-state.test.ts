@@ -89,12 +89,15 @@ test("a binary login gets a temporary error until the node knows its users, and 
 });
 
 test.each(TEMPORARY)("no command runs after a SELECT that failed with %s", async (error) => {
-  const { port, handler } = await start();
+  const clock = pushableClock();
+  const { port, handler } = await start({}, { clock });
   handler.held = [];
   using client = await selectAndWrite(port);
   await waitFor(() => handler.held!.length === 1);
   const { sink, requestId } = handler.held[0]!;
   handler.held = undefined;
+  // The node would try again until then.
+  clock.push(5000);
   sink.reply(requestId, errorResponse(error, "why"));
   expect(await client.next()).toEndWith(" why");
   await expect(client.next()).rejects.toThrow("the connection ended");

@@ -5,6 +5,7 @@ import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText, NO_DATABASE, NOT_AN_INTEGER } from "../../../redis/errors.ts";
 import type { CommandContext } from "../context.ts";
+import { askSystemGroup } from "../functions/system-client.ts";
 import { isDatabase } from "./databases.ts";
 
 /** `database`: `undefined` is database 0, the default keyspace. */
@@ -30,7 +31,7 @@ export function isDefaultDatabase(name: Uint8Array): boolean {
  * The node first looks at the keyspaces that it knows. If the name is not among them, it asks the system
  * group, because another node may just have created the keyspace, or creates the database.
  */
-class DatabaseSearch implements ReplySink {
+class DatabaseSearch {
   readonly #context: CommandContext;
   readonly #name: string;
   readonly #done: (found: FoundDatabase) => void;
@@ -42,10 +43,10 @@ class DatabaseSearch implements ReplySink {
     this.#name = fromUtf8(name);
     this.#isNumber = parseInt64(name) !== undefined;
     this.#done = done;
-    this.#send();
+    this.#ask();
   }
 
-  reply(_requestId: number, response: ClientResponse): void {
+  #received(response: ClientResponse): void {
     if (this.#step === "create") {
       // BAD_REQUEST: a keyspace of this name exists.
       if (response.kind === "integer" || (response.kind === "error" && response.error === "BAD_REQUEST")) {
@@ -66,10 +67,19 @@ class DatabaseSearch implements ReplySink {
   #continue(step: "create" | "linearizable"): void {
     this.#step = step;
     // The handler must not be called from within its own response.
-    this.#context.server.clock.endOfTurn(() => this.#send());
+    this.#context.server.clock.endOfTurn(() => this.#ask());
   }
 
-  #send(): void {
+  /** Every step is idempotent, so it is repeated while the system group changes its leader. */
+  #ask(): void {
+    askSystemGroup(
+      this.#context.server.clock,
+      (sink) => this.#send(sink),
+      (response) => this.#received(response),
+    );
+  }
+
+  #send(sink: ReplySink): void {
     if (this.#step === "create") {
       const create: ClientRequest = {
         kind: "createKeyspace",
@@ -80,10 +90,10 @@ class DatabaseSearch implements ReplySink {
         token: 0,
         forwarded: false,
       };
-      this.#context.execute(create, this, 0);
+      this.#context.execute(create, sink, 0);
       return;
     }
     const list = { kind: "listKeyspaces", consistency: this.#step, forwarded: false } as const;
-    this.#context.server.handler.execute(list, this, 0, "forward");
+    this.#context.server.handler.execute(list, sink, 0, "forward");
   }
 }

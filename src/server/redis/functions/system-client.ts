@@ -1,4 +1,4 @@
-/** Sends the requests of FUNCTION and FCALL to the system group. */
+/** Sends the requests of FUNCTION, FCALL and SELECT to the system group. */
 
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import { ERRORS, errorResponse } from "../../../../protocol/errors.ts";
