@@ -105,6 +105,14 @@ test("a cluster that lost its majority is recovered, with every write that a sur
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
 }, 600_000);
 
+test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
+  const seed = testSeed("queues");
+  let pops = 0;
+  for (let at = 0; at < 12; at++)
+    pops += (await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "queues" })).counts!.pops!;
+  expect(pops).toBeGreaterThan(100);
+}, 600_000);
+
 test("watchers get events, backups are restored, and both give the same run again", async () => {
   const options = { ...DEFAULT_OPTIONS, seed: 1, scenario: "backup", faults: [], minutes: 0.04 } as const;
   const { counts, trace } = await run(options);

@@ -51,7 +51,7 @@ import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
 import { type PlannedFault, planFaults } from "./faults/plan.ts";
 import { SplitFaults } from "./faults/split-faults.ts";
-import { causeTotalOutage } from "./faults/total-outage.ts";
+import { TotalOutage } from "./faults/total-outage.ts";
 import { NODE_LOGS } from "./faults/triggers.ts";
 import { drawColdDisk, withColdDisks } from "./runs/cold-profile.ts";
 import { DiskWaits } from "./runs/disk-waits.ts";
@@ -182,6 +182,7 @@ class Simulation {
   readonly #snapshotFaults: InterruptedSnapshots;
   readonly #splitFaults: SplitFaults | undefined;
   readonly #batchFaults: BatchFaults | undefined;
+  readonly #outage: TotalOutage | undefined;
   readonly #splitRequests: SplitRequests;
   readonly #figure8: Figure8 | undefined;
   readonly #leaderLoss: LeaderLoss | undefined;
@@ -458,7 +459,7 @@ class Simulation {
       this.#batchFaults = new BatchFaults(aimed);
       const outageMs = profile.queues?.outageMs ?? 0;
       const startMs = faultsFromMs + (profile.faultsMs - faultsFromMs - outageMs) / 2;
-      if (outageMs > 0) this.#faults.after(startMs, () => causeTotalOutage(aimed, outageMs));
+      if (outageMs > 0) this.#outage = new TotalOutage(aimed, startMs, outageMs);
     }
     this.#idleLearners = new IdleLearners({
       clock: this.#clock,
@@ -1040,6 +1041,7 @@ class Simulation {
       this.#snapshotFaults.onMessage(group, message);
       this.#splitFaults?.onMessage(group, message);
       this.#batchFaults?.onMessage(group, message);
+      this.#outage?.onMessage(group, message);
       this.#figure8?.onMessage(group, message);
       this.#leaderLoss?.onMessage(group, message);
       this.#idleLearners.onMessage(group, message);

@@ -215,7 +215,7 @@ export class JobWorkload {
     const keys = rotated.slice(0, 1 + random.below(rotated.length));
     const count = random.below(3) === 0 ? 1 + random.below(3) : 0;
     const timeoutMs = 1 + random.below(BLOCK_MS_MAX);
-    const stalls = random.below(8) === 0;
+    const stalls = random.below(5) === 0;
     if (stalls) connection.stall(random.float() * STALL_MS_MAX);
     // A worker leaves while its pop is in flight, while it is blocked or does not read, or during an outage.
     const staysMs = random.float() * [30, 30, STALL_MS_MAX, 4000][random.below(4)]!;

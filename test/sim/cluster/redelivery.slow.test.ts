@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
-import { keyIn, SeveralGroups, type Words } from "../world/several-groups.ts";
+import { keyIn, multi, SeveralGroups, type Words } from "../world/several-groups.ts";
 
 /** The group of this shard is led by `n2`, and is not the coordinator's. */
 const SHARD = 1;
@@ -187,50 +187,40 @@ test("a confirmation waits until the key's group has stored the receipt of a pop
   expect(await ask(cluster, `EXISTS ${QUEUE}`)).toBe("0");
 });
 
-test("a confirmation that a long outage has delayed comes before the timeout of its receipt", async () => {
-  const cluster = await start();
-  await ask(cluster, `RPUSH ${QUEUE} a`);
-  const popped = cluster.send(cluster.machines[2], words(`BLPOP ${QUEUE} 0`));
-  await cluster.until(() => receiptsOn(cluster, cluster.leaderOf(SHARD)!) > 0);
-  const release = cluster.stall(SHARD);
-  expect(await cluster.run(popped)).toEqual([QUEUE, "a"]);
-  await cluster.wait(10);
-  // The leader loses the entry with the confirmation.
-  cluster.machines[1].end("killed");
-  await waitLong(cluster, 40_000);
-  release();
-  await cluster.wait(10_000);
-  expect(await ask(cluster, `EXISTS ${QUEUE}`)).toBe("0");
-  expect(receiptsOn(cluster, cluster.machines[0])).toBe(0);
-});
-
 test("an element returns to a key that the coordinator locks all the time", async () => {
   const cluster = await start();
   await ask(cluster, `RPUSH ${QUEUE} a`);
-  const { connections, release } = await holdPops(cluster, `BLPOP ${QUEUE} 0`);
-  connections[0]!.close();
+  await losePops(cluster, `BLPOP ${QUEUE} 0`);
+  await cluster.lead(2, cluster.machines[0]);
+  const { dueMs } = cluster.replicaOn(cluster.machines[0], SHARD)!.machine!.data.receipts.oldest!;
+  await cluster.until(() => cluster.clock.wallMs() > dueMs - 100);
   let isOver = false;
-  const lockers = Array.from({ length: 6 }, async () => {
-    while (!isOver) await cluster.send(cluster.machines[0], ["EVAL", "return 1", "2", QUEUE, OTHER]);
+  // A request always waits for the next batch, whose lock then directly follows the last finish.
+  const lockers = Array.from({ length: 16 }, async () => {
+    const connection = await cluster.connect(cluster.machines[0]);
+    while (!isOver)
+      await connection.send([["EVAL", "return redis.call('INCR', KEYS[2])", "2", QUEUE, OTHER]], 10_000);
   });
-  await cluster.wait(30);
-  release();
-  await cluster.until(() => receiptsOn(cluster, cluster.leaderOf(SHARD)!) > 0);
-  await cluster.wait(SOON_MS);
-  expect(await ask(cluster, `LLEN ${QUEUE}`)).toBe("1");
+  await cluster.wait(400);
+  expect(receiptsOn(cluster, cluster.machines[0])).toBe(0);
   isOver = true;
   await cluster.run(Promise.all(lockers));
+  expect(await ask(cluster, `LRANGE ${QUEUE} 0 -1`)).toEqual(["a"]);
 });
 
-test("a node that stops first confirms the replies that it has delivered", async () => {
+test("a return waits for the transaction that has locked its key", async () => {
   const cluster = await start();
   await ask(cluster, `RPUSH ${QUEUE} a`);
-  const { replies, release } = await holdPops(cluster, `BLPOP ${QUEUE} 0`);
-  cluster.machines[2].stop();
+  await losePops(cluster, `BLPOP ${QUEUE} 0`);
+  cluster.machines[2].boot();
+  const { dueMs } = cluster.replicaOn(cluster.machines[0], SHARD)!.machine!.data.receipts.oldest!;
+  await cluster.until(() => cluster.clock.wallMs() > dueMs - 500);
+  await cluster.lead(0, cluster.machines[0]);
+  const pushes = multi(["RPUSH", QUEUE, "b"], ["RPUSH", OTHER, "c"]);
+  const { reply, release } = await cluster.holdCommit(cluster.machines[0], ...pushes);
+  await cluster.wait(SOON_MS);
   release();
-  await cluster.until(() => !cluster.machines[2].isRunning);
-  expect(await cluster.run(replies[0]!)).toEqual([[QUEUE, "a"]]);
-  await cluster.wait(100);
-  expect(receiptsOn(cluster, cluster.machines[0])).toBe(0);
-  expect(await ask(cluster, `EXISTS ${QUEUE}`)).toBe("0");
+  await cluster.run(reply);
+  await cluster.settle();
+  expect(await ask(cluster, `LRANGE ${QUEUE} 0 -1`)).toEqual(["a", "b"]);
 });

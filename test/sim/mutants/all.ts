@@ -12,6 +12,7 @@ import { ELECTION_MUTANTS } from "./elections.ts";
 import { ENGINE_MUTANTS } from "./engine.ts";
 import { EXPIRY_MUTANTS } from "./expiry.ts";
 import { FEATURE_LEVEL_MUTANTS } from "./feature-levels.ts";
+import { JOB_QUEUE_MUTANTS } from "./job-queues.ts";
 import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
@@ -59,4 +60,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...FEATURE_LEVEL_MUTANTS,
   ...WATCH_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...JOB_QUEUE_MUTANTS,
 ];

@@ -105,5 +105,12 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "client-stays-with-a-node-that-is-cut-off",
   ],
   "--seed 3 --scenario watch --faults transfer --minutes 0.07": ["list-begins-again-without-a-reset"],
+  "--scenario queues --faults none": [
+    "unresolved-pop-returns-nil",
+    "reply-to-a-departed-client-is-confirmed",
+    "return-keeps-its-receipt",
+    "idle-leader-overlooks-receipts",
+    "dump-forgets-receipts",
+  ],
   "--scenario backup --faults none --minutes 0.04": ["restore-leaves-out-writes-at-its-time"],
 };

@@ -147,9 +147,18 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/routing/forwarder.test.ts": {
     "forwarded-requests-wait-for-a-lost-leader": "leader is lost",
     "requests-are-not-relayed": "requests for a leader that is silent, or that this node does not",
+    "patient-pop-expires": "keeps its sequence number",
+    "patient-pop-gets-a-new-sequence-number": "keeps its sequence number",
+    "patient-request-stops-others-from-expiring": "while other requests expire",
+  },
+  "src/routing/raft-mode.test.ts": {
+    "leaving-leader-writes-without-a-session": "only member of its group",
   },
   "src/server/redis/commands/commands.test.ts": {
     "redis-timeout-means-not-done": "every error of the node has its code",
+  },
+  "src/server/redis/connection/outage-errors.test.ts": {
+    "timeout-becomes-loading": "TIMEOUT waits for an earlier reply",
   },
   "src/server/redis/connection/group-queue.test.ts": {
     "rest-of-a-batch-loses-its-place": "rest of a batch",
@@ -389,6 +398,27 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/sim/cluster/paused-coordinator.test.ts": {
     "late-attempt-is-stamped-as-a-new-write": "a paused node does late",
     "given-up-attempt-may-win": "a paused node does late",
+  },
+  "test/sim/cluster/receipt-settlements.slow.test.ts": {
+    "node-confirms-before-sending": "a restarted node",
+    "stopping-node-drops-its-settlements": "a node that stops first confirms",
+    "new-leader-returns-receipts-at-once": "a new leader waits",
+    "node-confirms-right-after-a-pause": "resumes from a pause",
+    "receipt-of-a-slow-reader-is-not-renewed": "reads slowly",
+    "receipt-ids-are-reused-after-a-restart": "a restarted node",
+  },
+  "test/sim/cluster/redelivery.slow.test.ts": {
+    "settlement-ignores-locks": "a confirmation waits until the key's group has stored the receipt",
+    "return-uses-the-wrong-end": "a pop is undone soon",
+    "return-wakes-no-client": "wake a waiting client",
+    "restarted-leader-overlooks-receipts": "receipts outlast a restart",
+    "split-forgets-receipts": "receipts outlast a restart",
+    "return-ignores-locks": "a return waits for the transaction",
+    "batch-returns-no-receipts": "the coordinator locks all the time",
+    "flush-keeps-receipts": "a flush deletes receipts",
+  },
+  "test/node/redelivery-option.slow.test.ts": {
+    "redelivery-is-allowed-at-level-5": "feature level 5 refuses",
   },
   "test/sim/cluster/split-deadline.test.ts": {
     "expired-request-causes-a-split": "cannot be withdrawn",

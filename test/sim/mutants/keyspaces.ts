@@ -11,7 +11,7 @@ export const KEYSPACE_MUTANTS: readonly Mutant[] = [
   mutant(
     "keyspace-id-is-reused",
     "src/replica/state/keyspaces.ts",
-    '{ id: next, name, mode: "raft",',
-    '{ id: keyspaceId(1 + (live.at(-1)?.id ?? 0)), name, mode: "raft",',
+    "id: next,\n",
+    "id: keyspaceId(1 + (live.at(-1)?.id ?? 0)),\n",
   ),
 ];

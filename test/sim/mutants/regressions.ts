@@ -97,4 +97,5 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     " && !clock.isDisputed",
     "",
   ),
+  mutant("leaving-leader-writes-without-a-session", "src/routing/raft-mode.ts", " && voters[0] === self", ""),
 ];

@@ -31,7 +31,7 @@ const UPGRADE_MUTANTS: readonly Mutant[] = [
 ];
 
 export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
-  mutant("overlay-survives-a-step-down", QUEUE, "this.#deps.executor?.reset();", ""),
+  mutant("overlay-survives-a-step-down", QUEUE, "this.#deps.executor?.reset(this.timeMs);", ""),
   mutant(
     "new-leader-executes-before-its-first-entry-is-applied",
     QUEUE,
