@@ -33,12 +33,14 @@ afterEach(async () => {
 
 /**
  * `network.fault` sees the bytes that the client receives. `cut` drops them with their connection; `drop`
- * only drops them.
+ * only drops them; `refuse` replaces them with CLUSTERDOWN.
  */
 async function start(count = 1, options: MemoryNodeOptions = {}, settings: Partial<ClientOptions> = {}) {
   nodes = await startMemoryNodes(count, options);
   const addresses = nodes.map(({ port }) => `127.0.0.1:${port}`);
-  const network = { fault: (_text: string, _port: number): "cut" | "drop" | undefined => undefined };
+  const network = {
+    fault: (_text: string, _port: number): "cut" | "drop" | "refuse" | undefined => undefined,
+  };
   const real = bunTransport();
   const transport: Pick<Transport, "connect"> = {
     connect: (host, port, handler) =>
@@ -48,6 +50,7 @@ async function start(count = 1, options: MemoryNodeOptions = {}, settings: Parti
         received: (connection: Connection, bytes) => {
           const fault = network.fault(fromUtf8(bytes), port);
           if (fault === "cut") connection.destroy();
+          else if (fault === "refuse") handler.received(connection, utf8("-CLUSTERDOWN no leader\r\n"));
           else if (fault === undefined) handler.received(connection, bytes);
         },
       }),
@@ -172,6 +175,18 @@ test("a silent node ends a blocking command, and reads move to another node", as
   network.fault = (_text, port) => (port === home ? "drop" : undefined);
   expect(await client.command<number>(["LLEN", "q"])).toBe(0);
   expect(await waiting).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
+});
+
+test("a blocking pop is repeated after a node has kept it waiting for longer than the request timeout", async () => {
+  const requestTimeoutMs = 2000;
+  const { client, network } = await start(1, {}, { requestTimeoutMs });
+  const lateMs = clock.nowMs() + requestTimeoutMs;
+  const popped = client.command(["BLPOP", "q", 0]);
+  await blocked(client, 1);
+  await eventually("the request timeout has passed", 60_000, () => clock.nowMs() > lateMs);
+  network.fault = (text) => (text.includes("first") ? "refuse" : undefined);
+  await client.command(["RPUSH", "q", "first", "second"]);
+  expect(await popped).toEqual(["q", "second"]);
 });
 
 test("commands follow MOVED", async () => {

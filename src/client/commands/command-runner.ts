@@ -30,7 +30,7 @@ interface Invocation {
   readonly connections: RedisConnections;
   readonly command: Uint8Array;
   readonly isBlocking: boolean;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -94,7 +94,17 @@ export class CommandRunner {
       // A blocking read may have waited for long, and a repeated XREAD with `$` would miss entries.
       const hasBlocked = invocation.isBlocking && result.kind === "lost" && result.wasSent;
       const backoffMs = Math.min(BACKOFF_FIRST_MS * 2 ** attempts, BACKOFF_MAX_MS);
-      const isLate = this.#runner.nowMs() + backoffMs >= deadlineMs;
+      // A node that is cut off keeps a blocking pop waiting for longer than a request may take. That time
+      // does not count, so that the pop can move to another node.
+      if (
+        attempts === 0 &&
+        result.kind === "reply" &&
+        invocation.isBlocking &&
+        isAtFault &&
+        !args.some(isLastId)
+      )
+        invocation.deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
+      const isLate = this.#runner.nowMs() + backoffMs >= invocation.deadlineMs;
       if (isFinal || error.outcome === "unknown" || hasBlocked || isLate) throw error;
       await this.#runner.pause(backoffMs);
     }
@@ -267,4 +277,9 @@ export function failureOf(
         : `${address} did not answer the command in time`;
   const code = result.kind === "lost" && outcome === "notDone" ? "UNAVAILABLE" : "TIMEOUT";
   return new FlotillaError(code, `${problem}; ${outcomeInWords(outcome)}`, outcome);
+}
+
+/** Whether an argument is `$`, with which XREAD asks only for the entries after the present moment. */
+function isLastId(argument: Uint8Array): boolean {
+  return argument.length === 1 && argument[0] === 0x24;
 }
