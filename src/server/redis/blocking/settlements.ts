@@ -24,9 +24,8 @@ export interface ReceiptName {
   readonly key: Uint8Array;
 }
 
-/** The settlements of one key. Each key has its own requests, so that a locked key delays no other. */
-interface KeyQueue extends Omit<ReceiptName, "id"> {
-  readonly name: string;
+/** The settlements of one request. Each key has its own requests, so that a locked key delays no other. */
+interface Batch extends Omit<ReceiptName, "id"> {
   readonly steps: Arguments[];
 }
 
@@ -39,14 +38,19 @@ const PREFIX_DIGITS = 16;
  * Issues the ids of receipts, and tells the leaders what has become of the replies
  * (`docs/internals/decisions/redelivery.md`). Settling is idempotent, so a request is repeated until it
  * succeeds.
+ *
+ * No request waits for an earlier one. One commit can hold the pops of any number of clients, so settlements
+ * would otherwise fall behind until their receipts time out.
  */
 export class Settlements {
   /** Called when the last pending settlement has been committed. */
   onIdle: (() => void) | undefined;
   readonly #deps: SettlementsDependencies;
   readonly #prefix: string;
-  /** Each of these queues has one request scheduled or in flight. */
-  readonly #queues = new Map<string, KeyQueue>();
+  /** The batches that are scheduled or in flight. */
+  readonly #pending = new Set<Batch>();
+  /** By keyspace and key: the latest batch of this turn. */
+  readonly #unsent = new Map<string, Batch>();
   #issued = 0;
 
   constructor(deps: SettlementsDependencies) {
@@ -55,7 +59,7 @@ export class Settlements {
   }
 
   get isIdle(): boolean {
-    return this.#queues.size === 0;
+    return this.#pending.size === 0;
   }
 
   nextId(): string {
@@ -65,26 +69,30 @@ export class Settlements {
   settle({ id, keyspace, key }: ReceiptName, settlement: Settlement): void {
     const name = `${keyspace} ${nameOfBytes(key)}`;
     const step = settleStep(key, id, settlement);
-    const known = this.#queues.get(name);
-    if (known !== undefined) {
+    const known = this.#unsent.get(name);
+    if (known !== undefined && known.steps.length < STEPS_MAX) {
       known.steps.push(step);
       return;
     }
-    const queue = { name, keyspace, key, steps: [step] };
-    this.#queues.set(name, queue);
-    this.#deps.clock.endOfTurn(() => this.#send(queue));
+    const batch = { keyspace, key, steps: [step] };
+    this.#pending.add(batch);
+    this.#unsent.set(name, batch);
+    this.#deps.clock.endOfTurn(() => {
+      this.#unsent.delete(name);
+      this.#send(batch);
+    });
   }
 
   /** Gives up the pending settlements, because the node has stopped. Their receipts will time out. */
   stop(): void {
-    this.#queues.clear();
+    this.#pending.clear();
   }
 
-  #send(queue: KeyQueue): void {
-    const { name, keyspace, key, steps } = queue;
-    if (!this.#queues.has(name)) return;
-    const call = callWith(key, steps.slice(0, STEPS_MAX));
-    const reply = (_id: number, response: ClientResponse): void => this.#received(queue, response);
+  #send(batch: Batch): void {
+    const { keyspace, key, steps } = batch;
+    if (!this.#pending.has(batch)) return;
+    const call = callWith(key, [...steps]);
+    const reply = (_id: number, response: ClientResponse): void => this.#received(batch, response);
     this.#deps.handler.execute(
       keyspace === undefined ? call : { ...call, keyspace },
       { reply },
@@ -93,16 +101,16 @@ export class Settlements {
     );
   }
 
-  #received(queue: KeyQueue, response: ClientResponse): void {
+  #received(batch: Batch, response: ClientResponse): void {
     const { clock } = this.#deps;
-    if (response.kind === "value") queue.steps.splice(0, decodeResult(response.value!).replies.length);
+    if (response.kind === "value") batch.steps.splice(0, decodeResult(response.value!).replies.length);
     // The receipts of a dropped keyspace are gone too.
-    else if (response.kind === "error" && response.error === "NO_KEYSPACE") queue.steps.length = 0;
+    else if (response.kind === "error" && response.error === "NO_KEYSPACE") batch.steps.length = 0;
     else {
-      clock.timer(RETRY_MS, () => this.#send(queue));
+      clock.timer(RETRY_MS, () => this.#send(batch));
       return;
     }
-    if (queue.steps.length > 0) clock.endOfTurn(() => this.#send(queue));
-    else if (this.#queues.delete(queue.name) && this.isIdle) this.onIdle?.();
+    if (batch.steps.length > 0) clock.endOfTurn(() => this.#send(batch));
+    else if (this.#pending.delete(batch) && this.isIdle) this.onIdle?.();
   }
 }
