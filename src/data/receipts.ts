@@ -8,27 +8,18 @@
  * `putBack`, which has the effect of `RPUSH jobs x`.
  */
 import { ByteWriter, CborReader } from "../../protocol/cbor.ts";
-import { utf8 } from "../lib/bytes.ts";
+import type { ShardId } from "../../protocol/ids.ts";
 import { typeOf } from "./collection-header.ts";
 import { hasExpired } from "./deadlines.ts";
 import { createList, type ListEnd, openList, PUSH_EVENTS, pushElement } from "./list.ts";
 import { createSortedSet, openSortedSet, type ScoredMember } from "./sorted-set.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Settlement, Transaction } from "./transaction.ts";
 
 /**
  * The leader returns the elements of a receipt that is neither settled nor renewed for this much log time.
  * The manual promises 45 s, because log time runs at half speed after a clock was set back.
  */
 export const RECEIPT_TIMEOUT_MS = 20_000;
-
-/**
- * What the client's node reports about a receipt:
- * - `delivered`: the operating system has taken the reply.
- * - `abandoned`: the client will never get the reply.
- * - `renewed`: the client is still reading the reply.
- */
-export const SETTLEMENTS = ["delivered", "abandoned", "renewed"] as const;
-export type Settlement = (typeof SETTLEMENTS)[number];
 
 export interface Receipt {
   readonly key: Uint8Array;
@@ -84,17 +75,14 @@ export function storeReceipt(
   scratch.reset();
 }
 
-/** Settles all rows of a receipt. Returns `false` if there is no such receipt. */
+/** Settles all rows of a receipt, if it exists. */
 export function settleReceipt(
   transaction: Transaction,
+  shard: ShardId,
   id: string,
-  key: Uint8Array,
   settlement: Settlement,
-): boolean {
-  const shard = transaction.scope.shardOf(key);
-  let rows = 0;
-  while (transaction.settleReceipt(shard, rowName(id, rows), settlement)) rows++;
-  return rows > 0;
+): void {
+  for (let row = 0; transaction.settleReceipt(shard, rowName(id, row), settlement); ) row++;
 }
 
 /** Decodes one row. The result may hold views of `row`. */
@@ -137,6 +125,6 @@ export function putBack(
   return undefined;
 }
 
-function rowName(id: string, row: number): Uint8Array {
-  return utf8(`${id}:${row}`);
+function rowName(id: string, row: number): string {
+  return `${id}:${row}`;
 }

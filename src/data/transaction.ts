@@ -13,7 +13,6 @@ import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
-import type { Settlement } from "./receipts.ts";
 import type { KeptPages } from "./tree/kept-pages.ts";
 import type { Work } from "./work-meter.ts";
 
@@ -115,9 +114,9 @@ export interface Transaction extends PageStore {
   ignoreDeadlines(isOn: boolean): void;
 
   /** Stores a row of a receipt (`receipts.ts`). The row counts toward no size limit. */
-  putReceipt(shard: ShardId, name: Uint8Array, row: Uint8Array): void;
+  putReceipt(shard: ShardId, name: string, row: Uint8Array): void;
   /** Settles a row of a receipt. Returns `false` if there is no such row. */
-  settleReceipt(shard: ShardId, name: Uint8Array, settlement: Settlement): boolean;
+  settleReceipt(shard: ShardId, name: string, settlement: Settlement): boolean;
 
   /**
    * Returns the decoded collection if the leader has cached it in an earlier command and it has not expired.
@@ -339,5 +338,14 @@ export interface ScanPage {
   /** Where to continue if `entries` is empty and `more` is set. The scan has skipped all earlier keys. */
   readonly resumeAt?: Uint8Array | undefined;
 }
+
+/**
+ * What the client's node reports about a receipt (`receipts.ts`):
+ * - `delivered`: the operating system has taken the reply.
+ * - `abandoned`: the client will never get the reply.
+ * - `renewed`: the client is still reading the reply.
+ */
+export const SETTLEMENTS = ["delivered", "abandoned", "renewed"] as const;
+export type Settlement = (typeof SETTLEMENTS)[number];
 
 export const NO_EVENT = "";

@@ -5,7 +5,7 @@ import { keyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, Query } from "../../protocol/messages.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { requestOf } from "../server/redis/connection/requests.ts";
+import { requestOf } from "../server/redis/connection/local-call.ts";
 import { Router, type RouterDependencies } from "./router.ts";
 
 test("requests that another node passes on wait for a keyspace that is new here, and keep their order", () => {

@@ -1,12 +1,12 @@
-/** The step with which a client's node settles a receipt. Clients cannot name it. */
-import { SETTLEMENTS, type Settlement, settleReceipt } from "../../data/receipts.ts";
+/** The step with which a client's node settles receipts of one shard. Clients cannot name it. */
+import { settleReceipt } from "../../data/receipts.ts";
+import { SETTLEMENTS, type Settlement } from "../../data/transaction.ts";
 import { equalBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Command, internalCommand } from "../command.ts";
 import { keyAt } from "../key-specs.ts";
 
-const NAME = utf8("settle receipt");
-const CODES = SETTLEMENTS.map((_, index) => Uint8Array.of(index));
+const NAME = utf8("settle receipts");
 
 /**
  * Like every step, this one waits while its key is locked. That is essential: the coordinator replies to a
@@ -17,15 +17,17 @@ const STEP = internalCommand({
   arity: 4,
   flags: ["write"],
   keys: [keyAt(1, "RW")],
-  summary: "Settles the receipt of a blocking pop, if it exists.",
+  summary: "Settles the receipts of blocking pops, if they exist.",
   execute: (transaction, args, reply) => {
-    const settlement = SETTLEMENTS[args[3]![0]!]!;
-    reply.integer(Number(settleReceipt(transaction, fromUtf8(args[2]!), args[1]!, settlement)));
+    const shard = transaction.scope.shardOf(args[1]!);
+    const settlement = SETTLEMENTS[args[2]![0]!]!;
+    for (const id of fromUtf8(args[3]!).split(" ")) settleReceipt(transaction, shard, id, settlement);
+    reply.simple("OK");
   },
 });
 
-export function settleStep(key: Uint8Array, id: string, settlement: Settlement): Arguments {
-  return [NAME, key, utf8(id), CODES[SETTLEMENTS.indexOf(settlement)]!];
+export function settleStep(key: Uint8Array, settlement: Settlement, ids: readonly string[]): Arguments {
+  return [NAME, key, Uint8Array.of(SETTLEMENTS.indexOf(settlement)), utf8(ids.join(" "))];
 }
 
 export function findSettleCommand(name: Uint8Array): Command | undefined {

@@ -9,8 +9,8 @@ import { ProtocolError } from "../../../protocol/errors.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation, Mutation } from "../../../protocol/log/mutations.ts";
 import { list, type Schema, text, whole } from "../../../protocol/schema.ts";
-import { RECEIPT_TIMEOUT_MS, type Settlement } from "../../data/receipts.ts";
-import { NO_EVENT } from "../../data/transaction.ts";
+import { RECEIPT_TIMEOUT_MS } from "../../data/receipts.ts";
+import { NO_EVENT, type Settlement } from "../../data/transaction.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
@@ -65,6 +65,10 @@ export class OpenReceipts {
     return this.#byName.values().next().value;
   }
 
+  has(shard: ShardId, name: string): boolean {
+    return this.#byName.get(name)?.shard === shard;
+  }
+
   /** Applies a mutation of a row, from an entry with the log time `timeMs`. */
   apply(mutation: KeyMutation, revision: number, timeMs: number): void {
     const { shard, keyspace, key, event } = mutation;
@@ -78,7 +82,11 @@ export class OpenReceipts {
     if (mutation.kind === "put") {
       this.#buffer.put(this.#keys.of(shard, keyspace, key), mutation.value, 0, revision);
       this.#byName.set(name, { name, shard, keyspace: ownerOf(keyspace), openedMs: timeMs, dueMs });
-    } else this.#byName.get(name)!.dueMs = dueMs;
+    } else {
+      // A renewal may arrive late, after the client has left.
+      const open = this.#byName.get(name)!;
+      if (open.dueMs !== ABANDONED) open.dueMs = dueMs;
+    }
     this.nextDueMs = Math.min(this.nextDueMs, dueMs);
   }
 

@@ -137,6 +137,14 @@ export class Overlay {
     return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
   }
 
+  /** Whether a row of a receipt of the keyspace `owner` exists. This never reads from the engine. */
+  hasReceipt(shard: ShardId, owner: KeyspaceId | undefined, name: string): boolean {
+    const pending = this.#pendingIn(shard, receiptsOf(owner));
+    const entry = pending?.entries.get(name);
+    if (entry !== undefined) return typeof entry !== "number";
+    return pending?.clearedAt === undefined && this.#data.receipts?.has(shard, name) === true;
+  }
+
   /** Returns a page of a collection. The bytes are borrowed until the next read. */
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
     return this.findPage(shard, keyspace, id, page) ?? missingPage(shard, id, page);

@@ -68,10 +68,9 @@ export class ReceiptReturns {
     const untilMs = entry.timeMs < this.#graceEndMs ? ABANDONED : entry.timeMs + TOGETHER_MS;
     for (const open of this.#receipts.due(untilMs)) {
       if (!entry.hasRoom()) break;
-      const { shard, keyspace } = open;
-      const name = bytesOfName(open.name);
+      const { shard, keyspace, name } = open;
       // A write that is not applied yet may have closed the receipt.
-      const row = this.#overlay.get(shard, receiptsOf(keyspace), name);
+      const row = this.#overlay.get(shard, receiptsOf(keyspace), bytesOfName(name));
       if (row === undefined) continue;
       const receipt = decodeReceipt(new Uint8Array(row.value));
       if (entry.locks.hasKey(shard, keyspace, receipt.key)) continue;

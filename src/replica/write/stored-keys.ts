@@ -11,5 +11,6 @@ export interface StoredKeys
   readonly randomPlace?: GroupData["randomPlace"];
   readonly pages?: GroupData["pages"];
   readonly prepareScan?: GroupData["prepareScan"];
+  readonly receipts?: Pick<GroupData["receipts"], "has">;
   readonly counters?: Pick<GroupData["counters"], "find"> | undefined;
 }

@@ -17,20 +17,21 @@ import {
 } from "../../data/errors.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
-import type { Settlement } from "../../data/receipts.ts";
 import {
   type KeyEntry,
   type KeyRange,
   NO_EVENT,
   type ScanPage,
+  type Settlement,
   type Transaction,
 } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
+import { bytesOfName } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
-import { holdsReceipts, receiptsOf } from "../state/hidden-keyspaces.ts";
+import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { hasImportMark, MARK_KEY, MARK_KEYSPACE, markMutation } from "../state/import-mark.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { receiptMutation } from "../state/open-receipts.ts";
@@ -440,13 +441,13 @@ export class WriteTransaction implements Transaction {
     if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
   }
 
-  putReceipt(shard: ShardId, name: Uint8Array, row: Uint8Array): void {
-    this.add(receiptMutation(shard, this.keyspace, name, row));
+  putReceipt(shard: ShardId, name: string, row: Uint8Array): void {
+    this.add(receiptMutation(shard, this.keyspace, bytesOfName(name), row));
   }
 
-  settleReceipt(shard: ShardId, name: Uint8Array, settlement: Settlement): boolean {
-    if (this.#overlay.get(shard, receiptsOf(this.keyspace), name) === undefined) return false;
-    this.add(receiptMutation(shard, this.keyspace, name, settlement));
+  settleReceipt(shard: ShardId, name: string, settlement: Settlement): boolean {
+    if (!this.#overlay.hasReceipt(shard, this.keyspace, name)) return false;
+    this.add(receiptMutation(shard, this.keyspace, bytesOfName(name), settlement));
     return true;
   }
 

@@ -1,4 +1,5 @@
-import { RECEIPT_TIMEOUT_MS, type Settlement } from "../../../data/receipts.ts";
+import { RECEIPT_TIMEOUT_MS } from "../../../data/receipts.ts";
+import type { Settlement } from "../../../data/transaction.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { BlockedClients } from "./blocked-clients.ts";

@@ -1,13 +1,11 @@
-import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { Settlement } from "../../../data/receipts.ts";
+import type { Settlement } from "../../../data/transaction.ts";
 import type { Clock } from "../../../env/env.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
-import type { Arguments } from "../../../redis/arguments.ts";
 import { settleStep } from "../../../redis/commands/settle-step.ts";
-import { callWith } from "../connection/requests.ts";
+import { replyIn, requestOf } from "../connection/local-call.ts";
 
 export interface SettlementsDependencies {
   readonly clock: Pick<Clock, "timer" | "endOfTurn">;
@@ -26,12 +24,13 @@ export interface ReceiptName {
 
 /** The settlements of one request. Each key has its own requests, so that a locked key delays no other. */
 interface Batch extends Omit<ReceiptName, "id"> {
-  readonly steps: Arguments[];
+  readonly settlement: Settlement;
+  readonly ids: string[];
 }
 
 const RETRY_MS = 100;
-/** Even with the longest keys, this many steps fit into one request. */
-const STEPS_MAX = 128;
+/** Keeps the step of a batch short. */
+const IDS_MAX = 1024;
 const PREFIX_DIGITS = 16;
 
 /**
@@ -49,7 +48,7 @@ export class Settlements {
   readonly #prefix: string;
   /** The batches that are scheduled or in flight. */
   readonly #pending = new Set<Batch>();
-  /** By keyspace and key: the latest batch of this turn. */
+  /** By settlement, keyspace and key: the latest batch of this turn. */
   readonly #unsent = new Map<string, Batch>();
   #issued = 0;
 
@@ -67,14 +66,13 @@ export class Settlements {
   }
 
   settle({ id, keyspace, key }: ReceiptName, settlement: Settlement): void {
-    const name = `${keyspace} ${nameOfBytes(key)}`;
-    const step = settleStep(key, id, settlement);
+    const name = `${settlement} ${keyspace} ${nameOfBytes(key)}`;
     const known = this.#unsent.get(name);
-    if (known !== undefined && known.steps.length < STEPS_MAX) {
-      known.steps.push(step);
+    if (known !== undefined && known.ids.length < IDS_MAX) {
+      known.ids.push(id);
       return;
     }
-    const batch = { keyspace, key, steps: [step] };
+    const batch = { keyspace, key, settlement, ids: [id] };
     this.#pending.add(batch);
     this.#unsent.set(name, batch);
     this.#deps.clock.endOfTurn(() => {
@@ -89,9 +87,9 @@ export class Settlements {
   }
 
   #send(batch: Batch): void {
-    const { keyspace, key, steps } = batch;
+    const { keyspace, key, settlement, ids } = batch;
     if (!this.#pending.has(batch)) return;
-    const call = callWith(key, [...steps]);
+    const call = requestOf(key, settleStep(key, settlement, ids));
     const reply = (_id: number, response: ClientResponse): void => this.#received(batch, response);
     this.#deps.handler.execute(
       keyspace === undefined ? call : { ...call, keyspace },
@@ -102,15 +100,10 @@ export class Settlements {
   }
 
   #received(batch: Batch, response: ClientResponse): void {
-    const { clock } = this.#deps;
-    if (response.kind === "value") batch.steps.splice(0, decodeResult(response.value!).replies.length);
     // The receipts of a dropped keyspace are gone too.
-    else if (response.kind === "error" && response.error === "NO_KEYSPACE") batch.steps.length = 0;
-    else {
-      clock.timer(RETRY_MS, () => this.#send(batch));
-      return;
-    }
-    if (batch.steps.length > 0) clock.endOfTurn(() => this.#send(batch));
+    const isDone =
+      response.kind === "error" ? response.error === "NO_KEYSPACE" : typeof replyIn(response) !== "string";
+    if (!isDone) this.#deps.clock.timer(RETRY_MS, () => this.#send(batch));
     else if (this.#pending.delete(batch) && this.isIdle) this.onIdle?.();
   }
 }

@@ -3,7 +3,7 @@ import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse, Consistency } from "../../../../protocol/messages.ts";
 import type { GroupMap } from "../cluster/group-map.ts";
 import type { CommandContext } from "../context.ts";
-import { requestOf } from "./requests.ts";
+import { requestOf } from "./local-call.ts";
 
 /** The keys of a command that belong to one group, and their positions among all its keys. */
 export interface GroupKeys {

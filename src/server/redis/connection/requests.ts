@@ -1,28 +1,18 @@
 import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import { coordinated } from "../../../../protocol/client/coordinated.ts";
-import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
+import type { LocalCall } from "../../../../protocol/client/local-pipeline.ts";
 import { noTouch } from "../../../../protocol/client/no-touch.ts";
 import { REQUEST_KINDS } from "../../../../protocol/client/request-kinds.ts";
-import {
-  type ClientRequest,
-  type ClientResponse,
-  type Consistency,
-  NO_SESSION,
-  type ReadRequest,
-} from "../../../../protocol/messages.ts";
-import { fromUtf8 } from "../../../lib/bytes.ts";
-import { errorText } from "../../../redis/errors.ts";
+import type { ClientRequest, ReadRequest } from "../../../../protocol/messages.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import { drawSeed } from "../../../redis/runner/step-random.ts";
 import type { CommandContext } from "../context.ts";
 import type { Client } from "./client.ts";
+import { HEADER_BYTES, localCall } from "./local-call.ts";
 import type { PendingCommand } from "./pending-command.ts";
 
-const commands = new Uint8Array(0);
 const NO_COMMAND: Step = [new Uint8Array(0)];
-/** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
-const HEADER_BYTES = 256;
 
 /**
  * Builds the call or query that carries commands to one group, or to the coordinator. Scripts are sent as
@@ -91,45 +81,6 @@ export function repeated({ server }: Client, request: ReadRequest, result: Uint8
 export function releaseOf(read: LocalCall, cursor: number): LocalCall {
   const pipeline = { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: HEADER_BYTES };
   return { ...read, pipeline };
-}
-
-/** Builds a request with a single step: a query if `consistency` is given, and otherwise a call. */
-export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
-  return callWith(key, [step], consistency);
-}
-
-/** Like `requestOf`, for several steps of one group. */
-export function callWith(key: Uint8Array, steps: readonly Step[], consistency?: Consistency): LocalCall {
-  const bytes = steps.reduce((sum, step) => sum + sizeOfStep(step), HEADER_BYTES);
-  return localCall(key, { database: undefined, scripts: [], steps, bytes }, 2, consistency);
-}
-
-/** Returns the RESP2 reply in a response, as borrowed bytes, or the text of an error. */
-export function replyIn(response: ClientResponse): Uint8Array | string {
-  if (response.kind !== "value" || response.value === undefined) return errorText(response);
-  const reply = decodeResult(response.value).replies[0]!;
-  return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
-}
-
-/**
- * Whether a reply is a RESP error, `-...\r\n`. The last byte is checked too, because a reply may also be
- * a WATCH token that begins with "-".
- */
-export function isError(reply: Uint8Array): boolean {
-  return reply[0] === 0x2d && reply.at(-1) === 0x0a;
-}
-
-function localCall(
-  key: Uint8Array,
-  pipeline: LocalPipeline,
-  protocolVersion: 2 | 3,
-  consistency: Consistency | undefined,
-): LocalCall {
-  const isTransaction = false;
-  const isPipeline = true;
-  return consistency === undefined
-    ? { kind: "call", stamp: NO_SESSION, key, commands, isTransaction, isPipeline, protocolVersion, pipeline }
-    : { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
 }
 
 /** Returns `request` with the connection's keyspace, user, read consistency and NO-TOUCH mode. */

@@ -11,7 +11,7 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
 import { HAS_EXPIRING_FIELDS } from "../../../redis/commands/field-expiry-step.ts";
 import { ALL_KEYS, scanRange } from "../../../redis/scan/scan.ts";
-import { requestOf } from "../connection/requests.ts";
+import { requestOf } from "../connection/local-call.ts";
 import type { ServerContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
 import { isDatabase } from "../databases/databases.ts";

@@ -1,0 +1,49 @@
+/** Builds calls and queries whose pipeline is not encoded yet, and reads their replies. */
+import { decodeResult, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
+import { type ClientResponse, type Consistency, NO_SESSION } from "../../../../protocol/messages.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { errorText } from "../../../redis/errors.ts";
+
+/** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
+export const HEADER_BYTES = 256;
+const commands = new Uint8Array(0);
+
+/** Builds a request with a single step: a query if `consistency` is given, and otherwise a call. */
+export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
+  const pipeline = {
+    database: undefined,
+    scripts: [],
+    steps: [step],
+    bytes: HEADER_BYTES + sizeOfStep(step),
+  };
+  return localCall(key, pipeline, 2, consistency);
+}
+
+export function localCall(
+  key: Uint8Array,
+  pipeline: LocalPipeline,
+  protocolVersion: 2 | 3,
+  consistency: Consistency | undefined,
+): LocalCall {
+  const isTransaction = false;
+  const isPipeline = true;
+  return consistency === undefined
+    ? { kind: "call", stamp: NO_SESSION, key, commands, isTransaction, isPipeline, protocolVersion, pipeline }
+    : { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
+}
+
+/** Returns the RESP2 reply in a response, as borrowed bytes, or the text of an error. */
+export function replyIn(response: ClientResponse): Uint8Array | string {
+  if (response.kind !== "value" || response.value === undefined) return errorText(response);
+  const reply = decodeResult(response.value).replies[0]!;
+  return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
+}
+
+/**
+ * Whether a reply is a RESP error, `-...\r\n`. The last byte is checked too, because a reply may also be
+ * a WATCH token that begins with "-".
+ */
+export function isError(reply: Uint8Array): boolean {
+  return reply[0] === 0x2d && reply.at(-1) === 0x0a;
+}
