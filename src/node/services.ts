@@ -176,7 +176,8 @@ export class Services {
     });
     this.server = createServer({
       features: featuresAt(() => this.components?.membership.metadata.featureLevel.level ?? 1),
-      redelivers: (keyspace) => this.components?.keyspaces.redelivers(keyspace) === true,
+      redelivers: (keyspace) =>
+        this.components?.membership.savedMetadata.redelivery?.ids.includes(keyspace ?? 0) === true,
       env,
       access: this.access,
       handler: this.access.forClients(handler),

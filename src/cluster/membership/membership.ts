@@ -57,6 +57,11 @@ export interface SavedMetadata
   > {
   /** For each shard, the voters with which its group was created. */
   readonly initialVoters: readonly (readonly NodeId[])[];
+  /**
+   * The ids of the keyspaces with the option `redeliver`, with 0 for the default one, and the version of the
+   * keyspaces that has last changed them. Without it, pops would store no receipts until the replay ends.
+   */
+  readonly redelivery?: { readonly version: number; readonly ids: readonly number[] };
 }
 
 export interface MembershipDependencies {
@@ -339,7 +344,7 @@ export class Membership {
     this.#appliedMetadata = metadata;
     const before = this.#metadata.nodes;
     if (metadata.version >= this.#saved.version) this.#keep(metadata);
-    const { initialVoters: _, ...saved } = this.#saved;
+    const { initialVoters: _, redelivery: __, ...saved } = this.#saved;
     const { version, nodes } = saved;
     this.#metadata = metadata.version >= version ? metadata : { ...metadata, ...saved };
     for (const [id, { address: was }] of Object.entries(before)) {
@@ -384,7 +389,9 @@ export class Membership {
     // has the current value, and replaying old log entries must not overwrite it. So keep the saved value
     // until the replay reaches the entry that added this node.
     const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
+    const redelivery = redeliveryAfter(known.redelivery, metadata.keyspaces);
     const isSame =
+      redelivery === known.redelivery &&
       clusterId === known.clusterId &&
       incarnations === known.incarnations &&
       nodes === known.nodes &&
@@ -405,6 +412,7 @@ export class Membership {
       requirements,
       initialVoters,
       ...(metadata.initialGroups !== undefined && { initialGroups: metadata.initialGroups }),
+      ...(redelivery && { redelivery }),
     };
   }
 
@@ -742,4 +750,17 @@ function wipedMessage(node: NodeId, incarnation: string, known: string): string 
     `its own data directory. If that is lost, start a node with a new name, --join and --replaces ${node}, then run: ` +
     `flotilla replace ${node} <new name>`
   );
+}
+
+/** Returns `known` itself unless newer metadata has changed which keyspaces have the option. */
+function redeliveryAfter(
+  known: SavedMetadata["redelivery"],
+  { version, live, defaultRedeliver }: ClusterMetadata["keyspaces"],
+): SavedMetadata["redelivery"] {
+  if (version <= (known?.version ?? 0)) return known;
+  const ids = [
+    ...(defaultRedeliver ? [0] : []),
+    ...live.flatMap(({ id, redeliver }) => (redeliver ? [id] : [])),
+  ];
+  return Bun.deepEquals(ids, known?.ids ?? []) ? known : { version, ids };
 }
