@@ -78,7 +78,7 @@ export class JobWorkload {
     return this.#loops.isDone;
   }
 
-  /** Whether a node has ended that had clients. Only the timeout settles the receipts of such a node. */
+  /** Whether a node has ended. Only the timeout settles the receipts of such a node. */
   get hasLostNode(): boolean {
     return this.#lives.values().some(({ endedAtMs }) => endedAtMs < Number.POSITIVE_INFINITY);
   }
@@ -97,7 +97,11 @@ export class JobWorkload {
 
   /** To be called after each event. */
   observe(): void {
-    const { clock, isMember } = this.#options;
+    const { clock, machines, isMember } = this.#options;
+    for (const machine of machines) {
+      if (machine.process === undefined || this.#lives.has(machine.process)) continue;
+      this.#lives.set(machine.process, { machine, endedAtMs: Number.POSITIVE_INFINITY, resumedAtMs: [] });
+    }
     for (const [process, life] of this.#lives) {
       if (process.isPaused) this.#pausedAtMs.set(process, clock.nowMs());
       else if (this.#pausedAtMs.has(process)) {
@@ -233,15 +237,9 @@ export class JobWorkload {
     sent: Sent,
     words: readonly string[],
   ): Promise<void> {
-    const { clock, machines, observe } = this.#options;
+    const { clock, observe } = this.#options;
     const process = socket.process!;
-    const machine = machines.find(({ name }) => name === connection.node)!;
-    const node = this.#lives.get(process) ?? {
-      machine,
-      endedAtMs: Number.POSITIVE_INFINITY,
-      resumedAtMs: [],
-    };
-    this.#lives.set(process, node);
+    const node = this.#lives.get(process)!;
     const sentAtMs = clock.nowMs();
     const name = `${connection.name}: ${words[0]} ${sent.keys} of ${sentAtMs.toFixed(1)} ms`;
     const index = socket.replies.length;
