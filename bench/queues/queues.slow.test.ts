@@ -9,7 +9,7 @@ import { FAULTS } from "./faults.ts";
 import { runQueues } from "./run.ts";
 import { startFlotillaStore } from "./stores.ts";
 
-const JOBS = 150;
+const JOBS = 200;
 const RUN_MS_MAX = 600_000;
 
 test.skipIf(!hasJobQueues)(

@@ -8,8 +8,8 @@ import { missingJobs, type Outcome, outcomeOf } from "./outcome.ts";
 import { call, type Store } from "./stores.ts";
 
 const START_MS_MAX = 120_000;
-/** The jobs of one fault are requested within this time, and the fault begins in its middle third. */
-const FEED_MS = 3000;
+/** The jobs of one fault are requested at this interval, and the fault begins during their middle third. */
+const JOB_INTERVAL_MS = 18;
 /** How long to wait for the next job to run. It exceeds the time of a redelivery. */
 const STALL_MS = 60_000;
 const LOOK_EVERY_MS = 500;
@@ -76,7 +76,7 @@ async function injectFaults(
     await drain(applications, share / 2);
     const roles = await store.healthy();
     tell(`fault ${i + 1} of ${faults}: ${name}`);
-    const delayMs = (FEED_MS * (1 + random.float())) / 3;
+    const delayMs = (share * JOB_INTERVAL_MS * (1 + random.float())) / 3;
     await Promise.all([feed(applications, share), Bun.sleep(delayMs).then(() => inject(roles, random))]);
   }
 }
@@ -84,7 +84,7 @@ async function injectFaults(
 async function feed(applications: readonly Application[], jobs: number): Promise<void> {
   for (let i = 0; i < jobs; i++) {
     for (const application of applications) application.enqueue("jobs");
-    await Bun.sleep(FEED_MS / jobs);
+    await Bun.sleep(JOB_INTERVAL_MS);
   }
 }
 
