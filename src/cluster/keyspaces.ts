@@ -57,7 +57,6 @@ export class Keyspaces {
   #leaderless: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
-  #redelivering: ReadonlySet<KeyspaceId> = new Set();
 
   constructor(deps: KeyspacesDependencies) {
     this.#deps = deps;
@@ -97,7 +96,6 @@ export class Keyspaces {
       all.flatMap(({ id, limit }) => (limit === undefined ? [] : [[id, limit] as const])),
     );
     if (!Bun.deepEquals(limits, this.#limits)) this.#limits = limits;
-    this.#redelivering = new Set(metadata.live.flatMap(({ id, redeliver }) => (redeliver ? [id] : [])));
     if (before.size + this.#leaderless.size > 0) {
       this.#deps.onLeaderlessChange(new Set(this.#leaderless.keys()), metadata.next);
     }
@@ -110,7 +108,8 @@ export class Keyspaces {
 
   /** Whether a keyspace has the option `redeliver`. `undefined` is the default keyspace. */
   redelivers(id: KeyspaceId | undefined): boolean {
-    return id === undefined ? this.#metadata.defaultRedeliver === true : this.#redelivering.has(id);
+    const { defaultRedeliver, live } = this.#metadata;
+    return (id === undefined ? defaultRedeliver : live.find((it) => it.id === id)?.redeliver) === true;
   }
 
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */

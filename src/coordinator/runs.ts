@@ -2,7 +2,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { NO_ROOM_YET } from "../../protocol/client/participant-requests.ts";
 import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
-import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { CALL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
@@ -87,10 +87,11 @@ const CHARACTER_BYTES = 3;
  */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
 /**
- * The same for a pop with a receipt, which must be able to take the largest element. Half of these bytes are
- * the response, which is not sent to the participants. The whole batch still fits into one log entry.
+ * The same for a pop with a receipt, which must be able to take the largest element from the longest key.
+ * Half of these bytes are the response, which is not sent to the participants. The whole batch still fits
+ * into one log entry.
  */
-const POP_BYTES_MAX = 2 * VALUE_BYTES_MAX + 256 * 1024;
+const POP_BYTES_MAX = 2 * VALUE_BYTES_MAX + 7 * KEY_BYTES_MAX + 4096;
 
 const scratch = new ByteWriter();
 

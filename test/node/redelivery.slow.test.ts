@@ -1,6 +1,6 @@
 /** Redelivery over real sockets, and together with other features. `test/sim/cluster` has the faults. */
 import { afterEach, expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { snapshotRows } from "../../src/backup/format/reader.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { OpenReceipts } from "../../src/replica/state/open-receipts.ts";
@@ -61,6 +61,18 @@ test.each([QUEUE, `${OTHER} ${QUEUE}`])("BRPOP %s takes and returns the largest 
   expect(reply.endsWith(`$${VALUE_BYTES_MAX}\r\n${LARGEST}`)).toBe(true);
   await untilSettled();
   expect(await client.call("LRANGE", QUEUE, "0", "-1")).toBe("*1\r\n$5\r\nfirst");
+});
+
+test("a pop across groups takes the largest element from the longest key", async () => {
+  await start();
+  const key = `{${QUEUE}}`.padEnd(KEY_BYTES_MAX, "k");
+  await client.call("RPUSH", key, LARGEST, ...Array<string>(100).fill("small"));
+  expect((await client.call("BLPOP", OTHER, key, "0")).length).toBeGreaterThan(VALUE_BYTES_MAX);
+  await client.pipeline([
+    ["DEL", key],
+    ["RPUSH", key, LARGEST],
+  ]);
+  expect((await client.call("BLPOP", OTHER, key, "0")).length).toBeGreaterThan(VALUE_BYTES_MAX);
 });
 
 test.each(["LEFT", "RIGHT"])("a pop of many elements from the %s returns them in order", async (end) => {

@@ -63,7 +63,7 @@ import {
 } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
-import { ReceiptReturns, ReturnStats } from "./receipt-returns.ts";
+import { ReceiptReturns, type ReturnStats } from "./receipt-returns.ts";
 import { RestoreExecutor } from "./restore-executor.ts";
 import { WriteTransaction } from "./write-transaction.ts";
 
@@ -78,7 +78,7 @@ export interface ExecutorDependencies {
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
   readonly limits?: GroupLimits | undefined;
-  readonly returnStats?: ReturnStats | undefined;
+  readonly returnStats: ReturnStats;
   readonly log: Pick<Log, "error" | "warn">;
 }
 
@@ -147,7 +147,7 @@ export class Executor implements EntryBuilder {
     this.#overlay = new Overlay(deps.machine.data);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore);
-    const returns = { stats: deps.returnStats ?? new ReturnStats(), log: deps.log };
+    const returns = { stats: deps.returnStats, log: deps.log };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
   }
 

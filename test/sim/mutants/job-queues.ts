@@ -60,7 +60,7 @@ const SETTLEMENTS: readonly Mutant[] = [
     'server.settlements.settle(receipt, "abandoned");',
     'server.settlements.settle(receipt, "delivered");',
   ),
-  mutant("node-confirms-right-after-a-pause", DELIVERY, "!this.#deps.blocked.hasJustStalled", "true"),
+  mutant("node-confirms-right-after-a-pause", DELIVERY, "!this.#deps.hasJustStalled()", "true"),
   mutant(
     "receipt-of-a-slow-reader-is-not-renewed",
     DELIVERY,

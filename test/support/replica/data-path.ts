@@ -6,6 +6,7 @@ import { LegacyExecutor } from "../../../src/replica/legacy/legacy-executor.ts";
 import { GroupReader } from "../../../src/replica/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import { Executor } from "../../../src/replica/write/executor.ts";
+import { ReturnStats } from "../../../src/replica/write/receipt-returns.ts";
 import { MemoryLog } from "../server/memory-log.ts";
 import { endlessBudget } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
@@ -44,7 +45,7 @@ export function dataPathOf(
       history: () => "",
       feedSizes: DEFAULT_FEED_SIZES,
     }),
-    executor: new Executor(writes),
+    executor: new Executor({ ...writes, returnStats: new ReturnStats() }),
     legacy: new LegacyExecutor(writes, featuresAt(level)),
   };
 }

@@ -2,13 +2,12 @@ import { RECEIPT_TIMEOUT_MS } from "../../../data/receipts.ts";
 import type { Settlement } from "../../../data/transaction.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
-import type { BlockedClients } from "./blocked-clients.ts";
 import type { ReceiptName, Settlements } from "./settlements.ts";
 
 export interface DeliveryDependencies {
   readonly clock: Pick<Clock, "timer">;
   readonly settlements: Pick<Settlements, "settle">;
-  readonly blocked: Pick<BlockedClients, "hasJustStalled">;
+  hasJustStalled(): boolean;
 }
 
 const RENEWAL_MS = RECEIPT_TIMEOUT_MS / 4;
@@ -70,7 +69,7 @@ export class Delivery {
    * example because the client's own timeout has passed. So after a stall, wait for the news first.
    */
   #confirm(): void {
-    if (!this.#deps.blocked.hasJustStalled) {
+    if (!this.#deps.hasJustStalled()) {
       this.#settle("delivered");
       return;
     }

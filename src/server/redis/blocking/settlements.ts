@@ -8,7 +8,7 @@ import { settleStep } from "../../../redis/commands/settle-step.ts";
 import { replyIn, requestOf } from "../connection/local-call.ts";
 
 export interface SettlementsDependencies {
-  readonly clock: Pick<Clock, "timer" | "endOfTurn">;
+  readonly clock: Pick<Clock, "timer">;
   /** Must not need a user: a receipt is settled even if its user was deleted or has lost a permission. */
   readonly handler: Pick<RequestHandler, "execute">;
   /** Differs among nodes, and after each start of a node. */
@@ -28,6 +28,11 @@ interface Batch extends Omit<ReceiptName, "id"> {
   readonly ids: string[];
 }
 
+/**
+ * Settlements are gathered for this long. Sent at once, they would get a log entry and a sync of their own,
+ * and the clients' next pops would wait for that sync.
+ */
+const GATHER_MS = 2;
 const RETRY_MS = 100;
 /** Keeps the step of a batch short. */
 const IDS_MAX = 1024;
@@ -48,7 +53,7 @@ export class Settlements {
   readonly #prefix: string;
   /** The batches that are scheduled or in flight. */
   readonly #pending = new Set<Batch>();
-  /** By settlement, keyspace and key: the latest batch of this turn. */
+  /** By settlement, keyspace and key: the batch that is being gathered. */
   readonly #unsent = new Map<string, Batch>();
   #issued = 0;
 
@@ -75,7 +80,7 @@ export class Settlements {
     const batch = { keyspace, key, settlement, ids: [id] };
     this.#pending.add(batch);
     this.#unsent.set(name, batch);
-    this.#deps.clock.endOfTurn(() => {
+    this.#deps.clock.timer(GATHER_MS, () => {
       this.#unsent.delete(name);
       this.#send(batch);
     });

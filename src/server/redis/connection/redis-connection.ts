@@ -114,7 +114,9 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.redirects = server.redirect === "moved";
     this.connection = new BufferedConnection(connection, this, { clock, log }, limits, flushQueue);
     this.connection.firstRequestDeadlineMs = deadlineMs;
-    this.delivery = new Delivery(server, this.connection);
+    // The connection of an HTTP request closes as soon as it has the reply, so its close proves nothing.
+    const hasJustStalled = (): boolean => !this.isHttp && server.blocked.hasJustStalled;
+    this.delivery = new Delivery({ clock, settlements: server.settlements, hasJustStalled }, this.connection);
     this.identity = new ClientIdentity(server.access, connection, clock, limits, true);
     this.#connectedMs = clock.nowMs();
     this.#replies = new ReplyQueue(this.connection, server, (pending, error) =>
