@@ -11,7 +11,7 @@
  * value, to the engine at the end of the entry.
  *
  * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the
- * revision, the latest deadline, the known keyspaces, the times of receipts and the locks (`../locks`) live
+ * revision, the latest deadline, the known keyspaces, the receipts and the locks (`../locks`) live
  * in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
  *
  * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not

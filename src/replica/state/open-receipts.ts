@@ -1,7 +1,7 @@
 /**
- * The receipts of a group that are not settled yet (`src/data/receipts.ts`). Their rows are in the engine.
- * Their names and times are also in memory, as replicated state. So the leader finds the receipts that are
- * due without a scan, which would have to skip the tombstones of all settled ones.
+ * The receipts of a group that are not settled yet (`src/data/receipts.ts`). They are replicated state in
+ * memory, like sessions. Most are settled within milliseconds, and so never cost the engine a write or a
+ * tombstone. Only the rows that exceed a budget of memory are stored in the engine.
  *
  * Three mutations of a row exist: `put` opens a receipt, `delete` closes it, and `notify` changes its time.
  */
@@ -26,6 +26,8 @@ export interface OpenReceipt {
   readonly openedMs: number;
   /** The log time from which the leader returns the elements, or `ABANDONED`. */
   dueMs: number;
+  /** The row's value, or `null` if it is in the engine. */
+  readonly row: Uint8Array | null;
 }
 
 export type ReceiptsDump = readonly (readonly [
@@ -33,15 +35,20 @@ export type ReceiptsDump = readonly (readonly [
   keyspaceShard: number,
   openedMs: number,
   dueMs: number,
+  row: Uint8Array | null,
 ])[];
 
 /** The due time of a receipt whose client has left. */
 export const ABANDONED = 0;
+/** The rows in memory are a part of the group's meta, so their total size must stay small. */
+const MEMORY_BYTES_MAX = 512 * 1024;
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
-export const receiptsDumpSchema: Schema<ReceiptsDump> = list((row, path) => {
-  if (!Array.isArray(row) || row.length !== 4) throw new ProtocolError("BAD_REQUEST", "malformed receipt");
-  return [text(row[0], path), count(row[1], path), count(row[2], path), count(row[3], path)];
+export const receiptsDumpSchema: Schema<ReceiptsDump> = list((items, path) => {
+  const [name, place, openedMs, dueMs, row] = list((item) => item)(items, path);
+  if (row !== null && !(row instanceof Uint8Array))
+    throw new ProtocolError("BAD_REQUEST", "malformed receipt");
+  return [text(name, path), count(place, path), count(openedMs, path), count(dueMs, path), row];
 });
 
 export class OpenReceipts {
@@ -51,6 +58,7 @@ export class OpenReceipts {
   readonly #buffer: ApplyBuffer;
   /** In the order of the pops. */
   readonly #byName = new Map<string, OpenReceipt>();
+  #memoryBytes = 0;
 
   constructor(keys: EngineKeys, buffer: ApplyBuffer) {
     this.#keys = keys;
@@ -74,14 +82,17 @@ export class OpenReceipts {
     const { shard, keyspace, key, event } = mutation;
     const name = nameOfBytes(key);
     if (mutation.kind === "delete") {
-      this.#buffer.delete(this.#keys.of(shard, keyspace, key));
-      this.#byName.delete(name);
+      const open = this.#byName.get(name)!;
+      if (open.row === null) this.#buffer.delete(this.#keys.of(shard, keyspace, key));
+      this.#remove(open);
       return;
     }
     const dueMs = event === ("abandoned" satisfies Settlement) ? ABANDONED : timeMs + RECEIPT_TIMEOUT_MS;
     if (mutation.kind === "put") {
-      this.#buffer.put(this.#keys.of(shard, keyspace, key), mutation.value, 0, revision);
-      this.#byName.set(name, { name, shard, keyspace: ownerOf(keyspace), openedMs: timeMs, dueMs });
+      const { value } = mutation;
+      const row = this.#memoryBytes + value.length <= MEMORY_BYTES_MAX ? new Uint8Array(value) : null;
+      if (row === null) this.#buffer.put(this.#keys.of(shard, keyspace, key), value, 0, revision);
+      this.#add({ name, shard, keyspace: ownerOf(keyspace), openedMs: timeMs, dueMs, row });
     } else {
       // A renewal may arrive late, after the client has left.
       const open = this.#byName.get(name)!;
@@ -102,7 +113,8 @@ export class OpenReceipts {
 
   /** Deletes the receipts of the keyspace shards that match. */
   deleteAll(matches: (keyspaceShard: number) => boolean): void {
-    for (const keyspaceShard of new Set(this.#take(matches).map(([, place]) => place))) {
+    const stored = this.#take(matches).flatMap(([, place, , , row]) => (row === null ? [place] : []));
+    for (const keyspaceShard of new Set(stored)) {
       const keyspace = receiptsOf(keyspaceAt(keyspaceShard));
       this.#buffer.deleteRange(...this.#keys.keyspaceSpan(shardAt(keyspaceShard), keyspace));
     }
@@ -114,27 +126,40 @@ export class OpenReceipts {
   }
 
   dump(): ReceiptsDump {
-    return Array.from(this.#byName.values(), ({ name, shard, keyspace, openedMs, dueMs }) => [
+    return Array.from(this.#byName.values(), ({ name, shard, keyspace, openedMs, dueMs, row }) => [
       name,
       keyspaceShardOf(shard, keyspace),
       openedMs,
       dueMs,
+      row,
     ]);
   }
 
   restore(dump: ReceiptsDump): void {
     this.#byName.clear();
+    this.#memoryBytes = 0;
     this.nextDueMs = Number.POSITIVE_INFINITY;
-    for (const [name, place, openedMs, dueMs] of dump) {
-      this.#byName.set(name, { name, shard: shardAt(place), keyspace: keyspaceAt(place), openedMs, dueMs });
+    for (const [name, place, openedMs, dueMs, borrowed] of dump) {
+      const row = borrowed && new Uint8Array(borrowed);
+      this.#add({ name, shard: shardAt(place), keyspace: keyspaceAt(place), row, openedMs, dueMs });
       this.nextDueMs = Math.min(this.nextDueMs, dueMs);
     }
   }
 
   #take(matches: (keyspaceShard: number) => boolean): ReceiptsDump {
     const taken = this.dump().filter(([, keyspaceShard]) => matches(keyspaceShard));
-    for (const [name] of taken) this.#byName.delete(name);
+    for (const [name] of taken) this.#remove(this.#byName.get(name)!);
     return taken;
+  }
+
+  #add(open: OpenReceipt): void {
+    this.#byName.set(open.name, open);
+    this.#memoryBytes += open.row?.length ?? 0;
+  }
+
+  #remove(open: OpenReceipt): void {
+    this.#byName.delete(open.name);
+    this.#memoryBytes -= open.row?.length ?? 0;
   }
 }
 

@@ -70,9 +70,10 @@ export class ReceiptReturns {
       if (!entry.hasRoom()) break;
       const { shard, keyspace, name } = open;
       // A write that is not applied yet may have closed the receipt.
-      const row = this.#overlay.get(shard, receiptsOf(keyspace), bytesOfName(name));
-      if (row === undefined) continue;
-      const receipt = decodeReceipt(new Uint8Array(row.value));
+      if (!this.#overlay.hasReceipt(shard, keyspace, name)) continue;
+      const receipt = decodeReceipt(
+        open.row ?? new Uint8Array(this.#overlay.get(shard, receiptsOf(keyspace), bytesOfName(name))!.value),
+      );
       if (entry.locks.hasKey(shard, keyspace, receipt.key)) continue;
       let dropReason: DropReason | undefined;
       const isDone = entry.write(shard, keyspace, (transaction) => {

@@ -81,7 +81,9 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
     }
   }
   const { withDependents, receipts = [] } = decodeDump(dump);
-  const open = receipts.flatMap(([name, place]) => (shardAt(place) === shard ? `${place} ${name}` : []));
+  const open = receipts.flatMap(([name, place, , , row]) =>
+    shardAt(place) === shard && row === null ? `${place} ${name}` : [],
+  );
   const [stray] = receiptRows.symmetricDifference(new Set(open));
   if (stray !== undefined)
     return {

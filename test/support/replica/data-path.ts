@@ -34,7 +34,13 @@ export function dataPathOf(
     budget,
     layout: { shards, slotOfKeyspace: () => undefined, hasCoordinator: () => level() >= 4 },
   };
-  const writes = { ...commands, machine, log: new MemoryLog(), restore: () => undefined };
+  const writes = {
+    ...commands,
+    machine,
+    log: new MemoryLog(),
+    restore: () => undefined,
+    returnStats: new ReturnStats(),
+  };
   return {
     machine,
     budget,
@@ -45,7 +51,7 @@ export function dataPathOf(
       history: () => "",
       feedSizes: DEFAULT_FEED_SIZES,
     }),
-    executor: new Executor({ ...writes, returnStats: new ReturnStats() }),
+    executor: new Executor(writes),
     legacy: new LegacyExecutor(writes, featuresAt(level)),
   };
 }
