@@ -625,6 +625,7 @@ class Simulation {
     if (isShort)
       await this.#until(() => this.#checks.splits.counts.splits > 0, FOLLOW_MS, "a group has split");
     await this.#poll(() => this.#members.areSettled(), FOLLOW_MS, "every shard is on the right nodes");
+    if (this.#jobs !== undefined) await this.#checkJobs(this.#jobs);
     if (groups !== undefined) await this.#restartOne();
     if (this.#upgrade !== undefined) {
       await this.#until(
@@ -643,7 +644,6 @@ class Simulation {
     if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
       await this.#cutOffQuiescedLeader();
     if (this.#cache !== undefined) await this.#checkCache(this.#cache);
-    if (this.#jobs !== undefined) await this.#checkJobs(this.#jobs);
     await this.#compareReplicas();
     if (this.#batches !== undefined) await this.#checkBatches(this.#batches);
     await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
@@ -680,9 +680,10 @@ class Simulation {
     await this.#poll(() => this.healthy.every(isSettled), leftMs, "no receipt is open");
     const { reconnects } = this.#profile.queues!;
     const hasClockJumps = this.#faults.counts.jump !== undefined;
+    const hasFullDisks = this.#machines.some(({ wasDiskLimited }) => wasDiskLimited);
     jobs.check(
       this.healthy.map(({ name }) => name),
-      { reconnects, hasClockJumps, faultsEndedAtMs },
+      { reconnects, hasClockJumps, hasFullDisks, faultsEndedAtMs },
     );
     await this.#until(() => jobs.isDone, EQUAL_MS, "the job queues were read");
   }

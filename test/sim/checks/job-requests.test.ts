@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
 import { historyOf, type JobRequest, type JobRules, problemOfRequest } from "./job-requests.ts";
 
-const PLAIN: JobRules = { reconnects: false, hasClockJumps: false, faultsEndedAtMs: 5000 };
+const PLAIN: JobRules = {
+  reconnects: false,
+  hasClockJumps: false,
+  hasFullDisks: false,
+  faultsEndedAtMs: 5000,
+};
 const RECONNECT: JobRules = { ...PLAIN, reconnects: true };
 const SERVING = { endedAtMs: Number.POSITIVE_INFINITY, resumedAtMs: [] };
 const TIMEOUT = new ErrorReply("TIMEOUT the write may have happened");
@@ -33,8 +38,8 @@ test("a pop fails only after the outage limit, or once its node has ended", () =
   }
 });
 
-test("a clock that was set may end a session, which explains only an unknown outcome", () => {
-  const rules = { ...PLAIN, hasClockJumps: true };
+test.each(["hasClockJumps", "hasFullDisks"])("%s explains an unknown outcome, but no refusal", (fault) => {
+  const rules = { ...PLAIN, [fault]: true };
   expect(problemOfRequest(pop(TIMEOUT, 10), rules)).toBeUndefined();
   expect(problemOfRequest(pop(CLUSTERDOWN, 10), rules)).toContain("gave up");
 });

@@ -37,6 +37,8 @@ export interface JobRules {
   readonly reconnects: boolean;
   /** Whether wall clocks were set, so that sessions and receipts may expire at any time. */
   readonly hasClockJumps: boolean;
+  /** A leader with a full disk refuses a resent pop before it consults the session. */
+  readonly hasFullDisks: boolean;
   readonly faultsEndedAtMs: number;
 }
 
@@ -71,7 +73,8 @@ export function problemOfRequest(request: JobRequest, rules: JobRules): string |
   if (endedAtMs >= node.endedAtMs || error?.startsWith("MISCONF")) return undefined;
   if (isDropped && !rules.reconnects) return `${name} lost its connection ${after}`;
   const isUnknown = isDropped || error!.startsWith("TIMEOUT");
-  if (waitedMs * CLOCK_RATE_MAX >= PATIENCE_MS || (isUnknown && rules.hasClockJumps)) return undefined;
+  if (waitedMs * CLOCK_RATE_MAX >= PATIENCE_MS || (isUnknown && (rules.hasClockJumps || rules.hasFullDisks)))
+    return undefined;
   return `${name} gave up ${after}: ${error ?? "the node closed the connection"}`;
 }
 

@@ -122,6 +122,7 @@ export class SimulatedMachine implements ReplySink {
   #failedStarts = 0;
   /** Errors that no injected fault explains. */
   readonly failures: string[] = [];
+  wasDiskLimited = false;
   /** The version and feature level of the next process. */
   program: Program = THIS_PROGRAM;
   /** The member in whose place the node joins. */
@@ -385,6 +386,7 @@ export class SimulatedMachine implements ReplySink {
   limitDisk(bytes: number | undefined): void {
     this.#trace(bytes === undefined ? "has room on its disk" : `has ${bytes} bytes left on its disk`);
     if (bytes !== undefined) this.#mayFail = true;
+    this.wasDiskLimited ||= bytes !== undefined;
     this.#disk.capacityBytes = bytes === undefined ? Number.POSITIVE_INFINITY : this.#disk.usedBytes + bytes;
   }
 
