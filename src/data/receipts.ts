@@ -9,8 +9,10 @@
  */
 import { ByteWriter, CborReader } from "../../protocol/cbor.ts";
 import type { ShardId } from "../../protocol/ids.ts";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { typeOf } from "./collection-header.ts";
 import { hasExpired } from "./deadlines.ts";
+import { TransactionAborted } from "./errors.ts";
 import { createList, type ListEnd, openList, PUSH_EVENTS, pushElement } from "./list.ts";
 import { createSortedSet, openSortedSet, type ScoredMember } from "./sorted-set.ts";
 import type { Settlement, Transaction } from "./transaction.ts";
@@ -36,6 +38,8 @@ export type DropReason = "expired" | "wrong_type";
 /** A receipt is divided into rows of about this size, so that the return of one row is a short write. */
 const ROW_ELEMENTS_MAX = 1000;
 const ROW_BYTES = 256 * 1024;
+/** What an element after the first counts toward the size of a pop, besides its bytes. */
+const ELEMENT_BYTES = 16;
 /** The order is part of the format. */
 const SOURCES = ["left", "right", "zset"] as const;
 
@@ -53,11 +57,18 @@ export function storeReceipt(
   const shard = transaction.scope.shardOf(key);
   let rows = 0;
   let count = 0;
+  let bytes = -ELEMENT_BYTES;
   const endRow = (): void => {
     transaction.putReceipt(shard, rowName(id, rows++), scratch.copy());
     count = 0;
   };
   for (const { member, score } of elements) {
+    bytes += ELEMENT_BYTES + member.length;
+    // One log entry must hold both the receipt and the reply.
+    if (bytes > VALUE_BYTES_MAX) {
+      const message = `with redelivery, a pop may take at most ${VALUE_BYTES_MAX} bytes; nothing was changed. Use a lower COUNT`;
+      throw new TransactionAborted("BAD_REQUEST", message);
+    }
     if (count++ === 0) {
       scratch.reset();
       scratch.bytes(key);

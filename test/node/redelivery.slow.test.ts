@@ -75,6 +75,20 @@ test("a pop across groups takes the largest element from the longest key", async
   expect((await client.call("BLPOP", OTHER, key, "0")).length).toBeGreaterThan(VALUE_BYTES_MAX);
 });
 
+test("a pop of more than 8 MiB is refused, and takes nothing", async () => {
+  await start();
+  await client.call("RPUSH", QUEUE, LARGEST, "one more");
+  for (const keys of [
+    ["1", QUEUE],
+    ["2", OTHER, QUEUE],
+  ])
+    expect(await client.call("BLMPOP", "0", ...keys, "LEFT", "COUNT", "2")).toMatch(
+      /^-ERR with redelivery, .* 8388608 bytes.*COUNT/,
+    );
+  expect(await client.call("LLEN", QUEUE)).toBe(":2");
+  expect(openReceipts()).toBe(0);
+});
+
 test.each(["LEFT", "RIGHT"])("a pop of many elements from the %s returns them in order", async (end) => {
   await start();
   const elements = Array.from({ length: 8000 }, (_, i) => String(i).padEnd(1000, "."));

@@ -21,6 +21,7 @@ import type { NodeInfo } from "../node-info.ts";
 import type { BlockedClients } from "./blocking/blocked-clients.ts";
 import type { ClusterMap, RedirectMode } from "./cluster/cluster-map.ts";
 import type { ClientPause } from "./connection/client-pause.ts";
+import type { OutageOptions } from "./connection/outage-errors.ts";
 import type { QueuedCommands } from "./connection/queued-commands.ts";
 import type { WatchList } from "./connection/watch-list.ts";
 import type { CommandTimes } from "./diagnostics/command-times.ts";
@@ -162,6 +163,7 @@ export interface ServerContext {
   readonly pause: ClientPause;
   readonly keyCounts: DatabaseCounts;
   readonly redirect: RedirectMode;
+  readonly outage: OutageOptions;
   /** The node does not know the shards yet. */
   readonly isLoading: boolean;
   /** The number of shards; 0 while the node is loading. */

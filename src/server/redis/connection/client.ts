@@ -7,7 +7,6 @@ import type { Delivery } from "../blocking/delivery.ts";
 import type { Settlements } from "../blocking/settlements.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";
-import type { OutageOptions } from "./outage-errors.ts";
 import type { ReplyQueueDependencies } from "./reply-queue.ts";
 
 export interface Client extends ConnectedClient {
@@ -23,7 +22,6 @@ export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies
   readonly log: Log;
   readonly guard: CommandGuard;
   readonly settlements: Settlements;
-  readonly outage: OutageOptions;
   /** Whether reads of this node have missed the page cache lately. */
   readonly isDiskCold: () => boolean;
   /**

@@ -62,6 +62,11 @@ test.each(["UNAVAILABLE", "OVERLOADED"] as const)("with reconnect, %s becomes LO
   expect((await send("MULTI", "INCR a", "CLIENT SETNAME n", "EXEC")).at(-1)).toBe(LOADING);
 });
 
+test("INFO shows the mode", async () => {
+  const { send } = await start();
+  expect((await send("INFO server"))[0]).toContain("flotilla_redis_outage:reconnect\r\n");
+});
+
 test("a failed SELECT still closes the connection, so that no write goes to the wrong database", async () => {
   const { server, client } = await start();
   fail(server, "SHUTTING_DOWN");

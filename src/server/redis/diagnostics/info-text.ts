@@ -73,6 +73,7 @@ function versionFields(asker: InfoAsker): readonly Field[] {
     ["process_id", server.info.processId],
     ["tcp_port", server.port],
     ["flotilla_version", server.info.version],
+    ["flotilla_redis_outage", server.outage.mode],
   ];
 }
 
