@@ -52,6 +52,11 @@ export type ReleasedSource = Release & {
   readonly main: string;
 };
 
+/** No test loads these, and they are a third of the files of a release. */
+const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
+/** Removing thousands of files can take longer than a test may, while other tests keep the disk busy. */
+const REMOVAL_MS_MAX = 600_000;
+
 /**
  * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out
  * releases that the history lacks, as in a shallow clone, and says so.
@@ -60,13 +65,14 @@ export async function releasedSources(releases: readonly Release[] = RELEASES): 
   const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
   afterAll(() => {
     for (const { root } of sources) rmSync(root, { recursive: true });
-  });
+  }, REMOVAL_MS_MAX);
   return sources;
 }
 
 export async function unpack(release: Release): Promise<ReleasedSource | undefined> {
   const { commit, nodeFile } = release;
-  const archive = Bun.spawnSync(["sh", "-c", 'git archive "$0"', commit], { cwd: ROOT, stderr: "ignore" });
+  const command = ["sh", "-c", 'git archive "$0" "$@"', commit, ...UNUSED_FILES];
+  const archive = Bun.spawnSync(command, { cwd: ROOT, stderr: "ignore" });
   if (archive.exitCode !== 0) {
     console.log(`skips tests with the code of ${commit}: this clone does not have the commit`);
     return undefined;
