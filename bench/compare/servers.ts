@@ -47,6 +47,8 @@ interface FlotillaOptions {
   readonly groups?: number;
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
+  /** Another entry file to run. */
+  readonly main?: string;
   readonly http?: boolean;
   /** Further flags of each node. */
   readonly flags?: readonly string[];
@@ -57,7 +59,7 @@ interface FlotillaOptions {
 /** Starts one node or a cluster, with default flags except for the given options. */
 export async function startFlotilla(
   count: number,
-  { shards, groups, checkout, http, flags = [], wrapper }: FlotillaOptions = {},
+  { shards, groups, checkout, main, http, flags = [], wrapper }: FlotillaOptions = {},
 ): Promise<FlotillaServers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
   const ports = freePorts(2 * count);
@@ -93,7 +95,9 @@ export async function startFlotilla(
     },
   };
   try {
-    await Promise.all(nodes.map((node) => node.start(checkout && join(checkout, "src/bin/node.ts"))));
+    await Promise.all(
+      nodes.map((node) => node.start(main ?? (checkout && join(checkout, "src/bin/node.ts")))),
+    );
     const client = await connect({ addresses: nodes.map(({ address }) => address) });
     await eventually("all shards have leaders", START_MS_MAX, async () => {
       const { shards } = await client.status();

@@ -1,0 +1,144 @@
+/**
+ * `bun run bench:scale` predicts the throughput of clusters on separate machines. Its figures are the results
+ * of a model, which `scale/model.ts` describes. `prices` and `check` run real nodes, and need a quiet
+ * machine.
+ */
+import { Command, InvalidArgumentError } from "commander";
+import { plainTable } from "../src/cli/table.ts";
+import { checkModel } from "./scale/check.ts";
+import { EVENT_NAMES, EVENTS } from "./scale/events.ts";
+import { LOAD_NAMES, type LoadName } from "./scale/loads.ts";
+import { type ModelOptions, measureModel, type Prices } from "./scale/model.ts";
+import PRICES from "./scale/prices.json";
+import { measurePrices } from "./scale/pricing.ts";
+import { type Measurement, rateOf, workPerRequest } from "./scale/testbed.ts";
+
+const DEFAULT_LOADS: readonly LoadName[] = [
+  "sentinel-SET",
+  "spread-SET",
+  "library-put",
+  "sentinel-GET",
+  "sentinel-HSET",
+  "sentinel-MULTI",
+  "sentinel-tagged",
+  "sentinel-untagged",
+];
+
+interface Options {
+  readonly nodes: readonly number[];
+  readonly loads: readonly LoadName[];
+  readonly clients: number;
+  readonly prices?: string;
+  readonly syncMs?: number;
+  readonly networkMs: number;
+  readonly flags?: string;
+  readonly seed: number;
+  readonly events?: true;
+}
+
+const program = new Command("bench:scale")
+  .description("Predict the throughput of clusters on separate machines, with a model.")
+  .option("--nodes <list>", "sizes of the cluster", (text) => text.split(",").map(upTo(250)), [3, 9])
+  .option(
+    "--loads <list>",
+    `of ${LOAD_NAMES.join(", ")}`,
+    (text) => text.split(",").map(loadName),
+    DEFAULT_LOADS,
+  )
+  .option("--clients <n>", "clients per node, each with one request in flight", upTo(1000), 48)
+  .option("--prices <file>", "use the output of the command prices (default: bench/scale/prices.json)")
+  .option("--sync-ms <ms>", "how long a sync takes (default: as in the prices)", milliseconds)
+  .option("--network-ms <ms>", "delay of the network in one direction", milliseconds, 0.1)
+  .option("--flags <flags>", 'further flags of each node, such as "--groups 16"')
+  .option("--seed <n>", "seed of the keys, the clients' addresses and the nodes' timers", upTo(2 ** 31), 1)
+  .option("--events", "also print the events per request")
+  .action(predict);
+program
+  .command("prices")
+  .description("Measure the prices on real nodes, and print them as JSON.")
+  .action(price);
+program.command("check").description("Compare the model with three and nine real nodes.").action(check);
+await program.parseAsync();
+
+async function predict({ nodes: sizes, loads, clients, events }: Options): Promise<void> {
+  const options = await modelOptions();
+  console.log(`Results of a model, with ${clients} clients per node and seed ${options.seed}.`);
+  const head = ["load", "nodes", "requests/s", "gain", "CPU µs/request", "idlest node", "busiest node"];
+  const table = plainTable(head, {}, { right: [1, 2, 3, 4, 5, 6] });
+  for (const load of loads) {
+    let firstRate: number | undefined;
+    for (const nodes of sizes) {
+      const result = await measureModel({ ...options, nodes }, load, clients);
+      const rate = rateOf(result);
+      firstRate ??= rate;
+      const busy = result.nodes.map(({ cpuMicros }) => cpuMicros / 1000 / result.durationMs);
+      table.push([
+        load,
+        String(nodes),
+        rate.toFixed(0),
+        (rate / firstRate).toFixed(2),
+        workPerRequest(result).cpuMicros.toFixed(0),
+        ...[Math.min(...busy), Math.max(...busy)].map((share) => `${(100 * share).toFixed(0)}%`),
+      ]);
+      console.error(`${load} on ${nodes} nodes${events ? `: ${eventsOf(result)}` : ""}`);
+    }
+  }
+  console.log(table.toString());
+}
+
+async function price(): Promise<void> {
+  const { prices, ratios } = await measurePrices(console.error);
+  for (const event of EVENT_NAMES)
+    console.error(`${prices.cpuMicros[event].toFixed(1).padStart(7)} µs  ${EVENTS[event]}`);
+  const [low, high] = [0.05, 0.95].map((share) => ratios[Math.floor(share * ratios.length)]!.toFixed(2));
+  console.error(
+    `in 90% of ${ratios.length} samples, these prices give ${low} to ${high} times the measured CPU time`,
+  );
+  console.log(JSON.stringify(prices, undefined, 2));
+}
+
+async function check(): Promise<void> {
+  const { report, isPassed } = await checkModel(await modelOptions());
+  console.log(report);
+  if (!isPassed) program.error("the model and the real nodes disagree");
+}
+
+async function modelOptions(): Promise<Omit<ModelOptions, "nodes">> {
+  const { prices: path, syncMs, networkMs, flags, seed } = program.opts<Options>();
+  const prices: Prices = path === undefined ? PRICES : await Bun.file(path).json();
+  const unpriced = EVENT_NAMES.find((event) => !(prices.cpuMicros?.[event] >= 0));
+  if (unpriced !== undefined) program.error(`${path} has no price for the event ${unpriced}`);
+  return {
+    prices: { ...prices, syncMs: syncMs ?? prices.syncMs },
+    networkMs,
+    flags: flags?.trim().split(/\s+/) ?? [],
+    seed,
+  };
+}
+
+function eventsOf(result: Measurement): string {
+  const { events } = workPerRequest(result);
+  return EVENT_NAMES.filter((event) => events[event] > 0)
+    .map((event) => `${event} ${events[event].toPrecision(2)}`)
+    .join(", ");
+}
+
+function loadName(text: string): LoadName {
+  const name = LOAD_NAMES.find((each) => each === text);
+  if (name === undefined) throw new InvalidArgumentError(`Expected some of ${LOAD_NAMES.join(", ")}.`);
+  return name;
+}
+
+function milliseconds(text: string): number {
+  const value = Number(text);
+  if (value > 0 && value <= 20) return value;
+  throw new InvalidArgumentError("Expected more than 0, and at most 20.");
+}
+
+function upTo(max: number): (text: string) => number {
+  return (text) => {
+    const value = Number(text);
+    if (Number.isInteger(value) && value >= 1 && value <= max) return value;
+    throw new InvalidArgumentError(`Expected 1 to ${max}.`);
+  };
+}
