@@ -2,16 +2,25 @@
  * `bun run bench:placement` computes how replicas are placed in clusters that exist only as a list of nodes.
  * It reports how many replicas move for a join, a drain and a crash compared with the ideal, how evenly
  * replicas and leaders are distributed, how long planning takes, and how large the cluster metadata is.
+ *
+ * With `--spread`, it reports instead how evenly the groups of `--groups auto` spread data and leaders.
  */
 import { Command, InvalidArgumentError } from "commander";
 import { ByteWriter } from "../protocol/cbor.ts";
 import { encodeObject } from "../protocol/cbor-object.ts";
 import { encodeResponse } from "../protocol/client/response-codec.ts";
-import { type NodeId, nodeId } from "../protocol/ids.ts";
 import { SHARDS_MAX } from "../protocol/limits.ts";
-import { preferredLeaders } from "../src/placement/leaders.ts";
 import { placeGroups, VIRTUAL_NODES } from "../src/placement/place-groups.ts";
-import { neededMoves, type PlacementView, type PlanNode } from "../src/placement/plan.ts";
+import { neededMoves, type PlanNode } from "../src/placement/plan.ts";
+import {
+  createdSpread,
+  grownSpreads,
+  nodesOf,
+  type Sets,
+  type Spread,
+  spreadOf,
+  viewOf,
+} from "../test/support/placement/spread.ts";
 
 const count = (text: string): number => {
   const value = Number(text);
@@ -23,34 +32,23 @@ const list = (text: string): number[] => text.split(",").map(count);
 
 const options = new Command("bench:placement")
   .description("Compute the placement of replicas in clusters of several sizes.")
-  .option("--nodes <list>", "cluster sizes", list, [3, 5, 10, 30, 100, 300])
+  .option("--nodes <list>", "cluster sizes (default: 3,5,10,30,100,300; with --spread, 4 to 30)", list)
+  .option("--spread", "report the balance of data and leaders with automatic groups")
   .option("--shards <n>", "shards", count, SHARDS_MAX)
   .option("--replicas <n>", "replicas of each shard", count, 3)
   .option("--zones <n>", "number of zones", count, 1)
   .option("--rounds <n>", "how often each duration is measured; the shortest counts", count, 5)
   .parse()
-  .opts<{ nodes: number[]; shards: number; replicas: number; zones: number; rounds: number }>();
+  .opts<{
+    nodes?: number[];
+    spread?: true;
+    shards: number;
+    replicas: number;
+    zones: number;
+    rounds: number;
+  }>();
 const { shards, replicas, zones, rounds } = options;
 const ring = { virtualNodes: VIRTUAL_NODES, replicas };
-
-type Sets = readonly (readonly NodeId[])[];
-
-const nodesOf = (size: number): PlanNode[] =>
-  Array.from({ length: size }, (_, i) => {
-    const id = `node-${i + 1}`;
-    return { id: nodeId(id), host: id, zone: `z${i % zones}`, weight: 1, isLeaving: false, health: "up" };
-  });
-
-const viewOf = (sets: Sets, nodes: readonly PlanNode[]): PlacementView => ({
-  nodes,
-  groups: sets.map((voters) => ({
-    desiredVoters: voters,
-    desiredLearners: [],
-    current: { voters, outgoing: [], learners: [] },
-    bytes: 0,
-  })),
-  ring,
-});
 
 /** The milliseconds of the fastest round. */
 function timed(run: () => unknown): number {
@@ -68,14 +66,8 @@ function range(numbers: Iterable<number>): string {
   return `${Math.min(...all)}..${Math.max(...all)}`;
 }
 
-function occurrences(nodes: readonly PlanNode[], ids: Iterable<NodeId | undefined>): number[] {
-  const times = new Map(nodes.map(({ id }) => [id, 0]));
-  for (const id of ids) if (id !== undefined) times.set(id, times.get(id)! + 1);
-  return [...times.values()];
-}
-
 /** The size in bytes of a topology, and of the equivalent metadata of the system group. */
-function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: readonly PlanNode[]) {
+function weigh(sets: Sets, nodes: readonly PlanNode[]) {
   const topology = {
     version: 1,
     view: 2 ** 51,
@@ -87,9 +79,7 @@ function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: read
       standing: "member" as const,
       isUp: true,
     })),
-    shards: sets.map((voters, shard) => {
-      return { leader: leaders[shard] ?? null, term: 3, replicas: voters, copies: [] };
-    }),
+    shards: sets.map((voters) => ({ leader: voters[0]!, term: 3, replicas: voters, copies: [] })),
   };
   const writer = new ByteWriter();
   encodeResponse(writer, { kind: "topology", topology }, 1);
@@ -108,30 +98,53 @@ function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: read
   return { topology: writer.length, metadata: encodeObject(metadata).length };
 }
 
-console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${VIRTUAL_NODES} virtual nodes`);
-for (const size of options.nodes) {
-  const nodes = nodesOf(size);
-  const sets = placeGroups(shards, nodes, ring);
-  const view = viewOf(sets, nodes);
-  const leaders = preferredLeaders(
-    view.groups.map(({ desiredVoters }) => ({ voters: desiredVoters })),
-    nodes.map((node) => ({ ...node, mayLead: true })),
-  );
-  const larger = viewOf(sets, nodesOf(size + 1));
-  const without = (change: Partial<PlanNode>) =>
-    viewOf(sets, [{ ...nodes[0]!, ...change }, ...nodes.slice(1)]);
-  const held = occurrences(nodes, sets.flat())[0]!;
-  const members = Math.min(replicas, size + 1);
-  const bytes = weigh(sets, leaders, nodes);
-  console.log(
-    [
-      `${String(size).padStart(4)} nodes`,
-      `replicas ${range(occurrences(nodes, sets.flat()))}, leaders ${range(occurrences(nodes, leaders))}`,
-      `join ${neededMoves(larger).length} copies (ideal ${((shards * members) / (size + 1)).toFixed(1)})`,
-      `drain ${neededMoves(without({ isLeaving: true })).length}, death ${neededMoves(without({ health: "lost" })).length} (it held ${held})`,
-      `ms: first sets ${timed(() => placeGroups(shards, nodes, ring)).toFixed(1)}, nothing to do ${timed(() => neededMoves(view)).toFixed(1)}, join ${timed(() => neededMoves(larger)).toFixed(1)}`,
-      `bytes: topology ${bytes.topology}, metadata ${bytes.metadata}`,
-    ].join("; "),
-  );
+/** With one group per shard. */
+function printCosts(sizes: readonly number[]): void {
+  for (const size of sizes) {
+    const nodes = nodesOf(size, options);
+    const sets = placeGroups(shards, nodes, ring);
+    const view = viewOf(sets, nodes, options);
+    const larger = viewOf(sets, nodesOf(size + 1, options), options);
+    const without = (change: Partial<PlanNode>) =>
+      viewOf(sets, [{ ...nodes[0]!, ...change }, ...nodes.slice(1)], options);
+    const { stored, led } = spreadOf(sets, nodes);
+    const members = Math.min(replicas, size + 1);
+    const bytes = weigh(sets, nodes);
+    console.log(
+      [
+        `${String(size).padStart(4)} nodes`,
+        `replicas ${range(stored)}, leaders ${range(led)}`,
+        `join ${neededMoves(larger).length} copies (ideal ${((shards * members) / (size + 1)).toFixed(1)})`,
+        `drain ${neededMoves(without({ isLeaving: true })).length}, death ${neededMoves(without({ health: "lost" })).length} (it held ${stored[0]})`,
+        `ms: first sets ${timed(() => placeGroups(shards, nodes, ring)).toFixed(1)}, nothing to do ${timed(() => neededMoves(view)).toFixed(1)}, join ${timed(() => neededMoves(larger)).toFixed(1)}`,
+        `bytes: topology ${bytes.topology}, metadata ${bytes.metadata}`,
+      ].join("; "),
+    );
+  }
+  console.log(`resident ${(process.memoryUsage().rss / 2 ** 20).toFixed(0)} MiB`);
 }
-console.log(`resident ${(process.memoryUsage().rss / 2 ** 20).toFixed(0)} MiB`);
+
+function printSpreads(sizes: readonly number[]): void {
+  const grown = grownSpreads(Math.max(...sizes), options);
+  console.log("data on the emptiest..fullest node, and leaders on the busiest, as multiples of the mean");
+  for (const size of sizes) {
+    const created = createdSpread(size, options);
+    console.log(
+      [
+        `${String(size).padStart(4)} nodes, ${String(created.groups).padStart(2)} groups`,
+        `created: ${describe(created)}`,
+        `grown node by node: ${describe(grown.get(size)!)}`,
+      ].join("; "),
+    );
+  }
+}
+
+function describe({ stored, led }: Spread): string {
+  const relative = (pick: typeof Math.max, counts: readonly number[]) =>
+    ((pick(...counts) * counts.length) / counts.reduce((sum, each) => sum + each)).toFixed(2);
+  return `data ${relative(Math.min, stored)}..${relative(Math.max, stored)}, leaders ${relative(Math.max, led)}`;
+}
+
+console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${VIRTUAL_NODES} virtual nodes`);
+if (options.spread) printSpreads(options.nodes ?? Array.from({ length: 27 }, (_, at) => 4 + at));
+else printCosts(options.nodes ?? [3, 5, 10, 30, 100, 300]);
