@@ -56,7 +56,7 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
       await Promise.all(["n2", "n3"].map((id) => cluster.joiner(id).start()));
       await untilPlaced(cluster, 1, [64, 64, 64]);
       await Promise.all(["n4", "n5", "n6"].map((id) => cluster.joiner(id).start()));
-      await untilPlaced(cluster, 16, [32, 32, 32, 32, 32, 32]);
+      await untilPlaced(cluster, 8, [32, 32, 32, 32, 32, 32]);
       await eventually(
         "every node leads a group",
         WAIT_MS,

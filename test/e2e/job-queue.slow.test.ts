@@ -41,11 +41,11 @@ async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
   await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 200);
 }
 
-// With 16 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
+// With 8 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
 // coordinator.
 test.each([
   { nodes: 3, groups: 1, round: 2500 },
-  { nodes: 6, groups: 16, round: 100 },
+  { nodes: 6, groups: 8, round: 100 },
 ])(
   "every acknowledged job completes while each of $nodes nodes is killed in turn",
   async ({ nodes, groups, round }) => {

@@ -44,8 +44,8 @@ function setUp(metadata: ClusterMetadata, down = "") {
 const DRAIN: SystemCommand = { kind: "changeState", node: nodeId("n3"), state: "draining", successor: "" };
 
 test.each([
-  [4, 8],
-  [6, 16],
+  [4, 4],
+  [6, 8],
   [100, 64],
 ])("%i nodes get %i equal groups", (nodes, groups) => {
   const { state, turnAfter } = setUp(oneGroup(nodes));
@@ -69,6 +69,31 @@ test.each<[string, ClusterMetadata, string, SplitReason]>([
 ])("nothing splits %s", (_, metadata, down, reason) => {
   expect(setUp(metadata, down).turnAfter(SETTLE_MS)).toEqual([]);
   expect(splitChoice(metadata, (node) => node !== down).reason).toBe(reason);
+});
+
+/** Nine nodes whose groups begin at the shards `firsts`. */
+function nineNodes(firsts: readonly number[]): ClusterMetadata {
+  let metadata = oneGroup(9);
+  for (const first of firsts.slice(1)) metadata = reported(metadata, first, 64);
+  return metadata;
+}
+
+test.each([
+  ["16 groups", Array.from({ length: 16 }, (_, at) => 4 * at)],
+  ["groups that an earlier version had begun to halve", [0, 4, 8, 12, 16, 24, 32, 40, 48, 56]],
+])("nine nodes keep %s", (_, firsts) => {
+  const { state, turnAfter } = setUp(nineNodes(firsts));
+  expect(turnAfter(SETTLE_MS)).toEqual([]);
+  expect(firstShardsOf(state.metadata)).toEqual(firsts);
+  expect(splitChoice(state.metadata, () => true).reason).toBe("enoughGroups");
+});
+
+test("a split that a leader of an earlier version has requested is withdrawn if the groups suffice", () => {
+  const eight = nineNodes([0, 8, 16, 24, 32, 40, 48, 56]);
+  const split = { at: shardId(4), isForced: false, isAutomatic: true, deadlineMs: 10_000 };
+  const requested = applied(eight, { kind: "requestSplit", shards: eight.shards[0]!.shards, split });
+  expect(requested.shards[0]!.split).toEqual(split);
+  expect(setUp(requested).turnAfter(1)).toEqual([]);
 });
 
 test("an automatic request is withdrawn when the cluster shrinks again", () => {

@@ -24,7 +24,7 @@ function explain(metadata: ClusterMetadata, { down = "", level = 4 } = {}): stri
 
 test("a fourth node announces the split, and its cost at the cluster's feature level", () => {
   expect(explain(oneGroup(4))).toMatch(
-    /^The cluster will split permanently into 8 Raft groups, because it has 4 nodes for 3 replicas\. .* is slower .* n4 will receive replicas\.$/,
+    /^The cluster will split permanently into 4 Raft groups, because it has 4 nodes for 3 replicas\. .* is slower .* n4 will receive replicas\.$/,
   );
   expect(explain(oneGroup(4), { level: 3 })).toContain("fails with CROSSSLOT");
 });

@@ -52,7 +52,7 @@ test.each([
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
   ["only on request (auto-split is off)", { autoSplit: false }],
   ["only on request (auto-split is off); the group is pinned", { autoSplit: false, isPinned: true }],
-  ["in progress, to 8 groups for 4 nodes", { nodes: 4 }],
+  ["in progress, to 4 groups for 5 nodes", { nodes: 5 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
   ["none is needed for 3 nodes", { groups: 2 }],
   ["each shard has its own group", { groups: 8 }],

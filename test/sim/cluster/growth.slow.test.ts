@@ -1,5 +1,5 @@
 /**
- * A cluster of three grows to six nodes and 16 groups, while clients run steps that need more and more
+ * A cluster of three grows to six nodes and 8 groups, while clients run steps that need more and more
  * groups.
  */
 import { expect, test } from "bun:test";
@@ -62,8 +62,8 @@ test("no step across groups fails or runs twice while groups split and move", as
   await run(machines[0]!.execute(split, "forward"));
   const groups = () => groupsOf(machines[0]!.components!.membership.metadata.shards);
   const isBalanced = ({ name }: SimulatedMachine): boolean =>
-    groups().filter(({ current }) => current.voters.includes(nodeId(name))).length === 8;
-  await clock.until(() => groups().length === 16 && machines.every(isBalanced), LIMIT_MS);
+    groups().filter(({ current }) => current.voters.includes(nodeId(name))).length === 4;
+  await clock.until(() => groups().length === 8 && machines.every(isBalanced), LIMIT_MS);
   await pass(3000);
   isDone = true;
   await run(loads);
