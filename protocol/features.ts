@@ -164,6 +164,11 @@ export const LEVELS = [
       "overdrafts",
       /** A keyspace may have the option `redeliver`. A blocking pop in such a keyspace stores a receipt. */
       "receipts",
+      /**
+       * Sentinel names different nodes to different hosts. The nodes then share scripts and the setting
+       * `notify-keyspace-events`.
+       */
+      "spreadClients",
     ],
   },
 ] as const satisfies readonly {
