@@ -152,6 +152,7 @@ class Node implements FlotillaNode {
     const components = this.#services.components;
     if (components === undefined) return;
     components.readiness.stop();
+    this.#services.peers.setServing(false);
     await components.host.handOver();
     this.#http?.close();
     await this.#services.server.stop();

@@ -31,6 +31,7 @@ import type { Components } from "./components.ts";
 import { Enforcement } from "./enforcement.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PeerEvents, STARTING } from "./peer-events.ts";
+import { spreadOptions } from "./spread-options.ts";
 
 /**
  * The services of a node that exist before it opens its data directory: the server, access control, peers and
@@ -189,6 +190,7 @@ export class Services {
       outage: { mode: config.redisOutage ?? "errors", blockingMs: timingOptions.blockingOutageMs },
       sentinel: {
         names: config.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
+        spread: spreadOptions(this),
         isUp: this.peerEvents.isUp,
         isSilent: (node) =>
           node !== config.id && this.peers.silentMs(node) >= this.timings.electionTicks * this.timings.tickMs,

@@ -16,6 +16,7 @@ import {
   encodeHello,
   encodePeerPong,
   FLAG_DECLINES,
+  FLAG_SERVING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
 import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
@@ -52,6 +53,8 @@ export interface IncomingPeerEvents {
  * output.
  */
 export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
+  /** Whether the peer's last ping said that it is ready for clients. */
+  isServing = false;
   readonly #connection: Connection;
   readonly #deps: PeersDependencies;
   readonly #flushQueue: FlushQueue;
@@ -303,6 +306,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         return;
       case PEER_TYPES.ping:
         this.#deps.leading?.heard(node, (frame.flags & FLAG_DECLINES) !== 0);
+        this.isServing = (frame.flags & FLAG_SERVING) !== 0;
         encodePeerPong(this.#writer, frame.requestId, this.#deps.env.clock.wallMs());
         this.#mark();
         return;

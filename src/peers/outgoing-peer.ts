@@ -22,6 +22,7 @@ import {
   encodeReports,
   endBundle,
   FLAG_DECLINES,
+  FLAG_SERVING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
 import type {
@@ -76,6 +77,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #preambleReply: Uint8Array = new Uint8Array(0);
   readonly #long = new LongMessages();
   #hello: PeerHello | undefined;
+  #isServing = false;
   #takesParts = false;
   #takesAges = false;
   /** The random challenge in this node's hello. Empty if none was sent, or the peer has answered it. */
@@ -192,6 +194,18 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#askedMs = nowMs;
     if (this.#nodeHeardMs === undefined) return Number.POSITIVE_INFINITY;
     return nowMs - Math.max(this.#nodeHeardMs, this.#watchedSinceMs);
+  }
+
+  /** Like `silentMs`, but causes no pings, and includes the time in which the peer was rarely pinged. */
+  get unheardMs(): number {
+    return this.#deps.env.clock.nowMs() - (this.#nodeHeardMs ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Tells the peer whether this node is ready for clients, now and on each later connection. */
+  setServing(isServing: boolean): void {
+    if (isServing === this.#isServing) return;
+    this.#isServing = isServing;
+    this.ping();
   }
 
   /** Records that bytes have arrived on the connection that the peer opened to this node. */
@@ -524,6 +538,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#takesAges = this.#supports("commitAges");
     this.#retryMs = this.#deps.limits.reconnectMsMin;
     this.#loggedReason = "";
+    if (this.#isServing) this.ping();
     this.#deps.env.log.info("connected to a peer", {
       node: this.#node,
       address: this.#connection?.remote,
@@ -654,7 +669,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#pingedMs = nowMs;
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
     this.#endBundle();
-    encodePeerPing(this.#writer, this.#pingNumber, this.#flags());
+    encodePeerPing(this.#writer, this.#pingNumber, this.#flags() | (this.#isServing ? FLAG_SERVING : 0));
     this.flush();
   }
 

@@ -35,6 +35,14 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   readonly queues: readonly QueueStatus[];
   /** Pings all connected nodes now. */
   ping(): void;
+  /** Tells all nodes, including those that connect later, whether this node is ready for clients. */
+  setServing(isServing: boolean): void;
+  /**
+   * Whether `node`, which may be this one, has said on its current connection that it is ready for clients.
+   */
+  isServing(node: NodeId): boolean;
+  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
+  unheardMs(node: NodeId): number;
   isConnected(node: NodeId): boolean;
   /** The handshake message (hello) of `node`, or `undefined` if it is not connected. */
   helloOf(node: NodeId): PeerHello | undefined;
@@ -58,6 +66,7 @@ class PeerSet implements Peers {
   readonly #outgoing = new Map<NodeId, OutgoingPeer>();
   #droppedByClosed = 0;
   #isStarted = false;
+  #isServing = false;
   /** The newest incoming connection of each node. */
   readonly #incoming = new Map<NodeId, IncomingPeer>();
   #sweepTimer: Timer | undefined;
@@ -88,6 +97,7 @@ class PeerSet implements Peers {
       if (this.#outgoing.has(node)) continue;
       const peer = new OutgoingPeer(node, addresses.get(node)!, this.#deps, this.#flushQueue);
       this.#outgoing.set(node, peer);
+      peer.setServing(this.#isServing);
       if (this.#isStarted) peer.start();
     }
     for (const [node, peer] of this.#outgoing) {
@@ -181,6 +191,19 @@ class PeerSet implements Peers {
 
   ping(): void {
     for (const peer of this.#outgoing.values()) peer.ping();
+  }
+
+  setServing(isServing: boolean): void {
+    this.#isServing = isServing;
+    for (const peer of this.#outgoing.values()) peer.setServing(isServing);
+  }
+
+  isServing(node: NodeId): boolean {
+    return node === this.#deps.self ? this.#isServing : this.#incoming.get(node)?.isServing === true;
+  }
+
+  unheardMs(node: NodeId): number {
+    return this.#outgoing.get(node)?.unheardMs ?? Number.POSITIVE_INFINITY;
   }
 
   isConnected(node: NodeId): boolean {

@@ -57,6 +57,8 @@ export interface NodeConfig {
   readonly redisOutage?: "errors" | "reconnect" | undefined;
   /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
   readonly sentinelNames?: readonly string[] | undefined;
+  /** Which node Sentinel names in a large cluster, if that differs from the default, `spread`. */
+  readonly sentinelMaster?: "spread" | "leader" | undefined;
   /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
   readonly reportStandalone?: boolean | undefined;
   /** A discarded function call resets the variables of its library if the node cannot restore them. */

@@ -151,6 +151,12 @@ export const NODE_SETTINGS = {
     isRepeatable: true,
     parse: parseSentinelNames,
   }),
+  sentinelMaster: setting<"spread" | "leader">({
+    placeholder: "mode",
+    help: "in a cluster of more than three nodes, Sentinel names a node by the client's IP address (spread), or one node for all clients (leader)",
+    default: "spread",
+    parse: oneOf(["spread", "leader"]),
+  }),
   reportStandalone: setting<boolean>({
     placeholder: "",
     help: "refuse CLUSTER and report cluster_enabled:0 in INFO, for tools that would otherwise use Redis Cluster mode",

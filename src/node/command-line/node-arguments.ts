@@ -161,6 +161,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     redirect: settings.getOrDefault("redirect"),
     redisOutage: settings.get("redisOutage"),
     sentinelNames: settings.get("sentinelNames"),
+    sentinelMaster: settings.get("sentinelMaster"),
     reportStandalone: settings.get("reportStandalone"),
     resetFunctionVariables: settings.get("resetFunctionVariables"),
     ...securityOf(settings, known?.security),

@@ -10,7 +10,7 @@ export type Topic = (typeof TOPICS)[number];
 
 /** A connection that may have subscriptions. */
 export interface Subscriber {
-  readonly identity: { readonly user: string | undefined };
+  readonly identity: { readonly user: string | undefined; readonly client: string };
   readonly protocolVersion: 2 | 3;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
   push(message: Uint8Array): void;
@@ -88,6 +88,12 @@ export class Subscriptions {
   /** The clients that have subscribed to `channel` by its name; `undefined` if there are none. */
   subscribersOf(channel: Uint8Array): ReadonlySet<Subscriber> | undefined {
     return this.#topics.channels.get(nameOfBytes(channel))?.subscribers;
+  }
+
+  /** The clients that have subscribed to `channel` by its name or by a pattern. */
+  allSubscribersOf(channel: Uint8Array): ReadonlySet<Subscriber> {
+    const byPattern = this.#patternsOf(channel).flatMap(({ subscribers }) => [...subscribers]);
+    return new Set([...(this.subscribersOf(channel) ?? []), ...byPattern]);
   }
 
   has(subscriber: Subscriber): boolean {

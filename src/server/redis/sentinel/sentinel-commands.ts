@@ -72,7 +72,7 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
       if (name === "masters" && needsStandalone(context)) throw new CommandError(NO_SENTINEL);
       const masterName = arity === 3 ? fromUtf8(args[2]!) : "";
       const listsReplicas = needsReplicas(context, args);
-      context.server.sentinel.ask(masterName, (view) => {
+      context.server.sentinel.ask(masterName, context.identity.client, (view) => {
         const shown = listsReplicas ? view : { ...view, replicas: [] };
         answer(context.begin(position), shown, context.server, masterName);
         context.end(position);

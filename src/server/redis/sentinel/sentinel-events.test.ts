@@ -30,7 +30,7 @@ function start() {
       received.push(`${lines.at(-4)} ${lines.at(-2)}`);
     };
     subscriptions.add(topic, utf8(name), {
-      identity: { user: undefined },
+      identity: { user: undefined, client: "10.0.0.1:50000" },
       protocolVersion: 2,
       push,
       connection: { disconnect() {} },

@@ -4,6 +4,7 @@ import type { Clock } from "../../../env/env.ts";
 import { parseAddress } from "../../../lib/address.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { ReceiverFilter, Subscriber, Subscriptions } from "../pubsub/subscriptions.ts";
+import { masterFor } from "./master-for.ts";
 import type { SentinelView } from "./sentinel-view.ts";
 
 /**
@@ -19,8 +20,6 @@ const SWITCH_MASTER = utf8("+switch-master");
 
 interface PendingSwitch {
   readonly from: TopologyNode;
-  /** The subscribers at the time of the change. Later ones have been told the new master. */
-  readonly subscribers: ReadonlySet<Subscriber>;
   dueMs: number;
 }
 
@@ -31,9 +30,14 @@ export class SentinelEvents {
   /** The most recently used one is last. */
   readonly #askedNames = new Set<string>();
   #available: readonly TopologyNode[] | undefined;
-  /** The last master, also during an election. */
-  #master: TopologyNode | undefined;
-  #switch: PendingSwitch | undefined;
+  /** The last masters, also during an election. There is only one unless clients are spread. */
+  #masters: readonly TopologyNode[] = [];
+  /**
+   * The earlier masters of each subscriber since its last `+switch-master`. A client stays on its substitute
+   * when a lost node returns, so the current answer does not tell which node it uses.
+   */
+  readonly #mayUse = new WeakMap<Subscriber, readonly TopologyNode[]>();
+  readonly #switches = new Map<Subscriber, PendingSwitch>();
 
   constructor(clock: Pick<Clock, "nowMs">, subscriptions: Subscriptions, listedNames: readonly string[]) {
     this.#clock = clock;
@@ -56,57 +60,110 @@ export class SentinelEvents {
 
   /** Forgets the last view, so that the next one causes no events. */
   reset(): void {
-    this.#available = this.#master = this.#switch = undefined;
+    this.#available = undefined;
+    this.#masters = [];
+    this.#switches.clear();
   }
 
   /** Publishes what has changed since the last view. */
-  observe({ master, available, members }: SentinelView): void {
+  observe(view: SentinelView): void {
+    const { master, available, members } = view;
+    const isSpread = view.masters !== undefined;
+    const named = view.masters ?? (master === undefined ? [] : [master]);
     const before = this.#available;
-    const last = this.#master;
-    const current = master ?? last;
+    const last = this.#masters;
+    const current = named.length > 0 ? named : last;
     this.#available = available;
-    this.#master = current;
-    if (before === undefined || current === undefined) return;
-    const old = last ?? current;
-    for (const node of without(before, available)) this.#publishNode("+sdown", node, old);
-    for (const node of without(available, before)) this.#publishNode("-sdown", node, current);
-    if (current.address !== last?.address) {
+    this.#masters = current;
+    if (before === undefined || current.length === 0 || (isSpread && last.length === 0)) return;
+    const old = last.length > 0 ? last : current;
+    const hasChanged = current.length !== last.length || !current.every((node) => includes(last, node));
+    this.#publishNodes("+sdown", without(before, available), old);
+    // node-redis asks again after each of these events. If clients are spread, that would make it leave a
+    // working node for one that has returned.
+    if (!isSpread) {
+      this.#publishNodes("-sdown", without(available, before), current);
       // Sentinel does the same after a failover, and node-redis learns of a new master only this way.
-      for (const node of without(members, [current])) this.#publishNode("+slave", node, current);
-      const subscribers = new Set(this.#subscriptions.subscribersOf(SWITCH_MASTER));
-      const dueMs = this.#clock.nowMs() + SWITCH_DELAY_MS;
-      this.#switch = { from: this.#switch?.from ?? old, subscribers, dueMs };
+      if (hasChanged) this.#publishNodes("+slave", without(members, current), current);
     }
-    this.#publishSwitch(master);
+    if (hasChanged) this.#planSwitches(old, last.length === 0);
+    this.#publishSwitches(named, isSpread);
   }
 
-  #publishSwitch(master: TopologyNode | undefined): void {
-    const pending = this.#switch;
-    if (pending === undefined) return;
+  /**
+   * Plans `+switch-master` for the subscribers that may be using a node that is no master any more. Later
+   * subscribers have been told the new master. `isFirst`: this node knew no master before, so it cannot tell
+   * which node a subscriber uses.
+   */
+  #planSwitches(old: readonly TopologyNode[], isFirst: boolean): void {
+    const dueMs = this.#clock.nowMs() + SWITCH_DELAY_MS;
+    for (const subscriber of this.#subscriptions.allSubscribersOf(SWITCH_MASTER)) {
+      const previous = masterOf(subscriber, old);
+      const earlier = this.#mayUse.get(subscriber) ?? [];
+      const used = includes(earlier, previous) ? earlier : [...earlier, previous];
+      this.#mayUse.set(subscriber, used);
+      const lost = isFirst ? previous : used.find((node) => !includes(this.#masters, node));
+      const pending = this.#switches.get(subscriber);
+      // Changes of other nodes must not postpone the event.
+      if (lost === undefined || (pending !== undefined && includes(this.#masters, previous))) continue;
+      this.#switches.set(subscriber, { from: pending?.from ?? lost, dueMs });
+    }
+  }
+
+  #publishSwitches(masters: readonly TopologyNode[], isSpread: boolean): void {
     const nowMs = this.#clock.nowMs();
-    if (master === undefined) pending.dueMs = nowMs + SWITCH_DELAY_MS;
-    if (master === undefined || nowMs < pending.dueMs) return;
-    this.#switch = undefined;
-    const byName = this.#subscriptions.subscribersOf(SWITCH_MASTER);
-    this.#publish(
-      SWITCH_MASTER,
-      (name) => `${name} ${hostAndPort(pending.from)} ${hostAndPort(master)}`,
-      (subscriber) => pending.subscribers.has(subscriber) || byName?.has(subscriber) !== true,
-    );
+    const moves = new Map<Subscriber, string>();
+    for (const [subscriber, pending] of this.#switches) {
+      if (masters.length === 0) pending.dueMs = nowMs + SWITCH_DELAY_MS;
+      if (nowMs < pending.dueMs) continue;
+      this.#switches.delete(subscriber);
+      // Spread clients may stay on a node that has returned meanwhile.
+      const used = this.#mayUse.get(subscriber)!;
+      const from = isSpread ? used.find((node) => !includes(masters, node)) : pending.from;
+      if (from === undefined) continue;
+      this.#mayUse.delete(subscriber);
+      moves.set(subscriber, `${hostAndPort(from)} ${hostAndPort(masterOf(subscriber, masters))}`);
+    }
+    for (const move of new Set(moves.values())) {
+      this.#publish(
+        SWITCH_MASTER,
+        (name) => `${name} ${move}`,
+        (subscriber) => moves.get(subscriber) === move,
+      );
+    }
   }
 
-  #publishNode(channel: string, node: TopologyNode, master: TopologyNode): void {
-    this.#publish(utf8(channel), (name) =>
-      node.id === master.id
-        ? `master ${name} ${hostAndPort(node)}`
-        : `slave ${node.address} ${hostAndPort(node)} @ ${name} ${hostAndPort(master)}`,
-    );
+  /** Describes each node to each subscriber as its master, or as a replica of its master. */
+  #publishNodes(event: string, nodes: readonly TopologyNode[], masters: readonly TopologyNode[]): void {
+    if (nodes.length === 0) return;
+    const channel = utf8(event);
+    const subscribers = this.#subscriptions.allSubscribersOf(channel);
+    for (const [master, clients] of Map.groupBy(subscribers, (each) => masterOf(each, masters))) {
+      const receivers = new Set(clients);
+      for (const node of nodes) {
+        const content = (name: string): string =>
+          node.id === master.id
+            ? `master ${name} ${hostAndPort(node)}`
+            : `slave ${node.address} ${hostAndPort(node)} @ ${name} ${hostAndPort(master)}`;
+        this.#publish(channel, content, (subscriber) => receivers.has(subscriber));
+      }
+    }
   }
 
-  #publish(channel: Uint8Array, content: (name: string) => string, mayReceive?: ReceiverFilter): void {
+  #publish(channel: Uint8Array, content: (name: string) => string, mayReceive: ReceiverFilter): void {
     for (const name of new Set([...this.#listedNames, ...this.#askedNames]))
       this.#subscriptions.publish("channels", channel, utf8(content(name)), mayReceive);
   }
+}
+
+/** `masters` must not be empty. */
+function masterOf({ identity }: Subscriber, masters: readonly TopologyNode[]): TopologyNode {
+  return masterFor(masters, identity.client)!;
+}
+
+/** Clients know a master only by its address. */
+function includes(nodes: readonly TopologyNode[], node: TopologyNode): boolean {
+  return nodes.some(({ address }) => address === node.address);
 }
 
 function without(nodes: readonly TopologyNode[], others: readonly TopologyNode[]): readonly TopologyNode[] {

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ShardPlace, Topology, TopologyNode } from "../../../../protocol/messages.ts";
+import { masterFor } from "./master-for.ts";
 
 export interface NodeHealth {
   /** Whether a node is this one, or is connected and not known to be dead. */
@@ -21,6 +22,13 @@ export interface SentinelView {
    * off.
    */
   readonly master: TopologyNode | undefined;
+  /**
+   * Set if clients are spread: the nodes that are named to them. `master` and `replicas` then differ between
+   * clients, and `viewFor` fills them in.
+   */
+  readonly masters?: readonly TopologyNode[];
+  /** The nodes that may hang. Their clients wait for an answer. */
+  readonly doubted?: ReadonlySet<NodeId>;
   /** A master is expected soon. */
   readonly isElecting: boolean;
   /** The nodes that clients may use, including the master. */
@@ -32,14 +40,14 @@ export interface SentinelView {
   readonly replicas: readonly TopologyNode[];
   /** All nodes that are not leaving the cluster, whether they are up or not. */
   readonly members: readonly TopologyNode[];
-  /** The Raft term of the master's group. */
+  /** The Raft term of the first group that has a majority. */
   readonly epoch: number;
 }
 
 /**
- * Any node could be the master. The leader of the first group is chosen because it saves a hop, because all
- * nodes agree on it, and because its election shows that it reaches a majority. Groups without a reachable
- * majority are skipped.
+ * The view with one master for all clients. Any node could be the master. The leader of the first group is
+ * chosen because it saves a hop, because all nodes agree on it, and because its election shows that it
+ * reaches a majority. Groups without a reachable majority are skipped.
  */
 export function sentinelView(topology: Topology | undefined, { isUp, isSilent }: NodeHealth): SentinelView {
   const members = topology?.nodes.filter(({ standing }) => standing === "member") ?? [];
@@ -56,7 +64,17 @@ export function sentinelView(topology: Topology | undefined, { isUp, isSilent }:
   return { master, isElecting, available, replicas, members, epoch: place?.term ?? 0 };
 }
 
-function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
+/** The view of the client at `remote`. */
+export function viewFor(view: SentinelView, remote: string): SentinelView {
+  const { masters = [], doubted } = view;
+  const master = masterFor(masters, remote);
+  if (master === undefined) return view;
+  if (doubted?.has(master.id)) return { ...view, isElecting: true };
+  const others = masters.filter((node) => node !== master);
+  return { ...view, master, replicas: others.length > 0 ? others : [master] };
+}
+
+export function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
   const voters = replicas.filter((node) => !copies.includes(node));
   return 2 * voters.filter(isUp).length > voters.length;
 }

@@ -29,7 +29,8 @@ test.each([
     { names: [], isUp: () => true, isSilent: () => false },
   );
   const answers: string[] = [];
-  const ask = (): void => sentinel.ask("jobs", (view) => answers.push(view.master?.id ?? "none"));
+  const ask = (): void =>
+    sentinel.ask("jobs", "10.0.0.1:50000", (view) => answers.push(view.master?.id ?? "none"));
   ask();
   sentinel.sweep();
   expect(answers).toEqual([]);
