@@ -1,4 +1,5 @@
 import { featuresAt } from "../../protocol/features.ts";
+import type { Membership } from "../cluster/membership/membership.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { withoutReplaced } from "../health/replacements.ts";
 import type { Peers } from "../peers/peers.ts";
@@ -24,30 +25,28 @@ export function spreadOptions(node: SpreadingNode): SpreadOptions {
   let applies = false;
   return {
     applies: () => {
-      const metadata = node.components?.membership.metadata;
-      if (metadata !== known) applies = metadata !== undefined && spreadsClients(metadata);
-      known = metadata;
-      return applies && config.sentinelMaster !== "leader";
+      const membership = node.components?.membership;
+      if (membership === undefined || config.sentinelMaster === "leader") return false;
+      if (membership.metadata !== known) applies = spreadsClients(membership);
+      known = membership.metadata;
+      return applies;
     },
     isServing: (id) => peers.isServing(id),
-    // A serving node stays so when it is no longer ready, as when one of its groups loses its majority. It
-    // still forwards commands, and another node could do no more for its clients.
-    announce: (isCutOff) =>
-      peers.setServing(
-        !isCutOff && (peers.isServing(config.id) || node.components!.readiness.check().isReady),
-      ),
+    announce: (isCutOff) => peers.setServing(!isCutOff && node.components!.readiness.isServing),
     unheardMs: (id) => (id === config.id ? 0 : peers.unheardMs(id)),
     timeoutMs: timings.electionTicks * timings.tickMs,
   };
 }
 
-function spreadsClients(metadata: ClusterMetadata): boolean {
+function spreadsClients({ metadata, appliedMetadata }: Membership): boolean {
   if (!featuresAt(() => metadata.featureLevel.level).isActive("spreadClients")) return false;
   const members = Object.entries(metadata.nodes)
     .filter(([, { state }]) => state === "member")
     .map(([id, { replaces }]) => ({ id, replaces }));
-  return (
-    groupsOf(metadata.shards).length > 1 &&
-    withoutReplaced(members).length > Math.max(SMALL_CLUSTER_NODES, currentSettings(metadata).replicas)
-  );
+  const nodes = withoutReplaced(members).length;
+  if (nodes <= SMALL_CLUSTER_NODES) return false;
+  // A restarted node knows the groups only when it has replayed its log, and must not name the leader
+  // meanwhile. If the other nodes do not spread, none of them announces itself, and the leader is named.
+  if (appliedMetadata === undefined || appliedMetadata.version < metadata.version) return true;
+  return groupsOf(metadata.shards).length > 1 && nodes > currentSettings(metadata).replicas;
 }

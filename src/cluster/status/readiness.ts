@@ -59,6 +59,14 @@ export class ReadinessCheck {
     this.#isStopping = true;
   }
 
+  /**
+   * Whether Sentinel may send clients to this node: it has been ready, and is not stopping. A group that
+   * loses its majority later changes nothing, because no other node could do more for the clients.
+   */
+  get isServing(): boolean {
+    return !this.#isStopping && (this.#wasReady || this.check().isReady);
+  }
+
   check(): Readiness {
     const reason = this.#obstacle();
     this.#wasReady ||= reason === undefined;

@@ -53,6 +53,9 @@ export interface MachineOptions {
   readonly leaseDriftPercent?: number;
   readonly lostAfterMs?: number;
   readonly redisOutage?: NodeConfig["redisOutage"];
+  /** The secrets of the cluster, without which it cannot have users. */
+  readonly secrets?: NodeOptions["secrets"];
+  readonly sentinelMaster?: NodeConfig["sentinelMaster"];
   /** How long applied entries are kept for watchers. Default 0, so that logs are compacted within a run. */
   readonly historyMs?: number;
   /** Whether the replicas of leaderless keyspaces are compared during the run. Default true. */
@@ -238,6 +241,7 @@ export class SimulatedMachine implements ReplySink {
       ...(joins ? {} : { shards, groups, replicas }),
       replaces: this.replaces,
       redisOutage: this.#options.redisOutage,
+      sentinelMaster: this.#options.sentinelMaster,
       logLevel: "error",
       historyMs: this.#options.historyMs ?? 0,
       timings: { leaseDriftPercent, lostAfterMs },
@@ -250,6 +254,7 @@ export class SimulatedMachine implements ReplySink {
         ...sizes,
         repair: this.#options.repairsLeaderless === false ? RARE_REPAIR : REPAIR,
         program: this.program,
+        secrets: this.#options.secrets,
         onFatal: (error) => process.run(() => this.#failed("fatal", error)),
         onRemoved: () => {
           if (this.#options.stopsWhenRemoved === true) this.stop();

@@ -87,7 +87,7 @@ export class SentinelEvents {
       if (hasChanged) this.#publishNodes("+slave", without(members, current), current);
     }
     if (hasChanged) this.#planSwitches(old, last.length === 0);
-    this.#publishSwitches(named, isSpread);
+    this.#publishSwitches(named, view);
   }
 
   /**
@@ -110,16 +110,19 @@ export class SentinelEvents {
     }
   }
 
-  #publishSwitches(masters: readonly TopologyNode[], isSpread: boolean): void {
+  #publishSwitches(masters: readonly TopologyNode[], view: SentinelView): void {
+    const doubted = masters.filter(({ id }) => view.doubted?.has(id));
     const nowMs = this.#clock.nowMs();
     const moves = new Map<Subscriber, string>();
     for (const [subscriber, pending] of this.#switches) {
-      if (masters.length === 0) pending.dueMs = nowMs + SWITCH_DELAY_MS;
+      // The delay begins when the subscriber's questions are answered.
+      if (masters.length === 0 || (doubted.length > 0 && doubted.includes(masterOf(subscriber, masters))))
+        pending.dueMs = nowMs + SWITCH_DELAY_MS;
       if (nowMs < pending.dueMs) continue;
       this.#switches.delete(subscriber);
       // Spread clients may stay on a node that has returned meanwhile.
       const used = this.#mayUse.get(subscriber)!;
-      const from = isSpread ? used.find((node) => !includes(masters, node)) : pending.from;
+      const from = view.masters === undefined ? pending.from : used.find((node) => !includes(masters, node));
       if (from === undefined) continue;
       this.#mayUse.delete(subscriber);
       moves.set(subscriber, `${hostAndPort(from)} ${hostAndPort(masterOf(subscriber, masters))}`);

@@ -5,7 +5,7 @@
  */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
-import { type NodeHealth, reachesMajority, type SentinelView, sentinelView } from "./sentinel-view.ts";
+import { type NodeHealth, type SentinelView, sentinelView } from "./sentinel-view.ts";
 
 export interface SpreadOptions {
   /** Whether the settings, feature level and size of the cluster call for spreading. */
@@ -47,17 +47,19 @@ export class Spread {
     const isUp = (node: NodeId): boolean => health.isUp(node) && !hanging.has(node);
     const view = sentinelView(topology, { isUp, isSilent: health.isSilent });
     const none = { ...view, master: undefined, masters: [], replicas: [] };
-    const isCutOff = view.available.length === 0 || isMinority(topology, view, isUp);
+    const isCutOff = view.available.length === 0 || isMinority(topology, view);
     this.#options.announce(isCutOff);
     if (isCutOff) {
       this.#settlesMs = undefined;
       return { ...none, available: [], isElecting: false };
     }
-    const masters = view.available.filter(({ id }) => this.#options.isServing(id));
-    this.#settlesMs = masters.length === view.members.length ? nowMs : (this.#settlesMs ?? nowMs + SETTLE_MS);
+    const serving = view.available.filter(({ id }) => this.#options.isServing(id));
+    this.#settlesMs = serving.length === view.members.length ? nowMs : (this.#settlesMs ?? nowMs + SETTLE_MS);
     if (nowMs < this.#settlesMs) return { ...none, isElecting: true };
     // If no node is ready, as when all disks are full, the leader serves what it still can.
-    if (masters.length === 0) return view;
+    if (serving.length === 0) return view;
+    // While most nodes recover at once, the first few must not get all clients, which would stay there.
+    const masters = 2 * serving.length < view.available.length ? view.available : serving;
     const doubted = new Set(this.#doubtedSinceMs.keys());
     return { ...none, masters, doubted, available: masters, isElecting: false };
   }
@@ -80,12 +82,12 @@ export class Spread {
 }
 
 /**
- * Whether this node reaches less than half of both the members and the shards. Members alone do not decide,
- * because lost nodes stay members after their shards have been re-replicated.
+ * Whether this node reaches less than half of the members. A lost node stays a member after its shards have
+ * been re-replicated, but then no longer counts.
  */
-function isMinority({ shards }: Topology, view: SentinelView, isUp: NodeHealth["isUp"]): boolean {
-  return (
-    2 * view.available.length < view.members.length &&
-    2 * shards.filter((shard) => reachesMajority(shard, isUp)).length < shards.length
+function isMinority({ shards }: Topology, { members, available }: SentinelView): boolean {
+  const needed = members.filter(
+    (node) => available.includes(node) || shards.some(({ replicas }) => replicas.includes(node.id)),
   );
+  return 2 * available.length < needed.length;
 }
