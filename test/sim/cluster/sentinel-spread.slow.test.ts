@@ -122,6 +122,8 @@ class Cluster {
     const place = () => this.machine(sentinel).topology()!.shards[0]!;
     await this.clock.until(() => place().leader !== null, LIMIT_MS);
     const { leader, term } = place();
+    // Redis commands see a topology that is up to 10 ms old.
+    await this.wait(20);
     const answers = new Set(await this.run(this.answersOf(sentinel)));
     // The leadership moves to its preferred node after a change of the cluster.
     if (place().term !== term || place().leader !== leader) await this.expectOneMaster(sentinel);
@@ -236,7 +238,11 @@ test("a node is not named while it catches up, or from the moment at which it be
 
 test("nodes that are cut off name nobody, and the rest keeps its clients though a group has no majority", async () => {
   const cluster = await start();
-  const minority = cluster.machine("n1").topology()!.shards[0]!.replicas.slice(0, 2);
+  const { shards } = cluster.machine("n1").topology()!;
+  // Two nodes that are the majority of exactly one group.
+  const minority = shards
+    .map(({ replicas }) => replicas.slice(1))
+    .find((pair) => shards.filter(({ replicas }) => pair.every((id) => replicas.includes(id))).length === 1)!;
   const rest = except(...minority);
   const events = await cluster.subscribe(rest[0]!);
   const others = rest.map((name) => cluster.machine(name));
