@@ -41,6 +41,11 @@ describe("flags", () => {
     );
   });
 
+  test("--sentinel-master chooses between spreading and the leader", () => {
+    expect(configOf("--id", "n1", "--sentinel-master", "leader").sentinelMaster).toBe("leader");
+    expect(complaint("--id", "n1", "--sentinel-master", "first")).toContain("spread");
+  });
+
   test("a single node needs only a name", () => {
     expect(configOf("--id", "n1")).toEqual({
       id: "n1" as NodeConfig["id"],
