@@ -100,6 +100,8 @@ const CLIENTS_SUBJECTS = [
   "unblock",
   "invalidate",
   "slowCommands",
+  "sharedState",
+  "scripts",
 ] as const;
 
 /**
@@ -114,7 +116,8 @@ const CLIENTS_SUBJECTS = [
  * connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats the
  * blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends
  * that command; `content` is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as
- * JSON.
+ * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
+ * `content`; both need the feature `spreadClients`.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({

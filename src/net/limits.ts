@@ -21,6 +21,8 @@ export interface ServerLimits {
   readonly handshakeMsMax: number;
   /** Redis protocol: how long a command such as SELECT or AUTH waits for a node that is starting. */
   readonly startWaitMsMax: number;
+  /** Redis protocol: how long a command waits for other nodes to share a script or a setting. */
+  readonly shareWaitMsMax: number;
   /** How long a client may take to authenticate, if the cluster demands it. */
   readonly loginMsMax: number;
   /** The maximum number of bytes of requests that wait on a connection whose client has not authenticated. */
@@ -106,6 +108,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   refusalsMax: 64,
   handshakeMsMax: 10_000,
   startWaitMsMax: 10_000,
+  shareWaitMsMax: 1_000,
   loginMsMax: 60_000,
   unknownClientBytesMax: 16 * KIB,
   failedLoginsMax: 5,

@@ -229,6 +229,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       sink.reply(requestId, this.#redis.blocked.respond(request));
     else if (subject === "invalidate") sink.reply(requestId, receiveInvalidations(this.#redis, request));
     else if (subject === "slowCommands") sink.reply(requestId, slowCommandsResponse(this.#redis.times.slow));
+    else if (subject === "sharedState") this.#redis.sharing.answer(request, sink, requestId);
+    else if (subject === "scripts") sink.reply(requestId, this.#redis.scriptLookup.answer(request));
     else if (subject === "commands") monitors.answer(request, sink, requestId);
     else if (subject === "listClients" || subject === "killClients")
       sink.reply(requestId, answerClientList(this.#redis, subject, request.content));
@@ -331,6 +333,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   }
 
   acceptPeer(connection: Connection): ServerConnection {
+    this.#redis.sharing.peerConnected();
     return this.#add(connection, this.#parts.peers.accept(connection));
   }
 
@@ -414,6 +417,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     this.#boundUnfinishedRequests();
     this.sampler.tick(nowMs);
     this.#redis.sentinel.sweep();
+    this.#redis.sharing.sweep();
     if (this.#phase === "serving") this.#feed.sweep();
     else if (isLate) this.#advanceStop();
   }

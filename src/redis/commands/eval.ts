@@ -6,7 +6,7 @@ import type { CommandRow } from "../command.ts";
 import { CommandError, NOT_AN_INTEGER } from "../errors.ts";
 import { keysCountedAt } from "../key-specs.ts";
 import { NO_FUNCTION } from "../lua/interpreter.ts";
-import { scriptOf } from "../lua/script.ts";
+import { SHA_DIGITS, scriptOf } from "../lua/script.ts";
 
 export const EVAL_COMMANDS: readonly CommandRow[] = [
   evalCommand("eval", "script", "Runs a Lua script atomically."),
@@ -18,7 +18,6 @@ export const EVAL_COMMANDS: readonly CommandRow[] = [
 ];
 
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
-const SHA_DIGITS = 40;
 
 function scriptRow(name: string, source: string, summary: string): CommandRow {
   const isRead = name.endsWith("_ro");

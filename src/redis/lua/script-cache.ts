@@ -1,6 +1,6 @@
 import { type Script, scriptOf } from "./script.ts";
 
-const SCRIPTS_MAX = 10_000;
+export const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 
 /**
@@ -8,6 +8,8 @@ const BYTES_MAX = 32 * 1024 * 1024;
  * again then.
  */
 export class ScriptCache {
+  /** How often `clear` was called. */
+  clearings = 0;
   readonly #scripts = new Map<string, Script>();
   readonly #validate: (script: Script) => string | undefined;
   #bytes = 0;
@@ -26,8 +28,13 @@ export class ScriptCache {
     const { sha } = scriptOf(text);
     const known = this.#scripts.get(sha);
     if (known !== undefined) return known;
-    const error = this.#validate({ sha, text });
-    if (error !== undefined) return error;
+    return this.#validate({ sha, text }) ?? this.keep({ sha, text });
+  }
+
+  /** Keeps a copy of a script that is known to compile. */
+  keep({ sha, text }: Script): Script {
+    const known = this.#scripts.get(sha);
+    if (known !== undefined) return known;
     const script = { sha, text: new Uint8Array(text) };
     this.#scripts.set(sha, script);
     this.#bytes += text.length;
@@ -45,6 +52,7 @@ export class ScriptCache {
   }
 
   clear(): void {
+    this.clearings++;
     this.#scripts.clear();
     this.#bytes = 0;
   }

@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 
+export const SHA_DIGITS = 40;
+
 /** A script, with the SHA-1 hash of its text. */
 export interface Script {
   readonly sha: string;

@@ -34,6 +34,8 @@ import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 import type { SentinelHandshake } from "./sentinel/handshake.ts";
 import type { Sentinel } from "./sentinel/sentinel.ts";
+import type { ScriptLookup } from "./sharing/script-lookup.ts";
+import type { Sharing } from "./sharing/sharing.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import type { Tracking } from "./tracking/tracking.ts";
 
@@ -147,6 +149,8 @@ export interface ServerContext {
   readonly cluster: Pick<ClusterMap, keyof ClusterMap>;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
+  readonly scriptLookup: ScriptLookup;
+  readonly sharing: Sharing;
   readonly functions: FunctionCache;
   /** See `LuaHost.checkLibrary`. */
   readonly checkLibrary: (text: Uint8Array) => FunctionLibrary | string;

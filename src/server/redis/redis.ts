@@ -49,6 +49,8 @@ import { EventSource } from "./pubsub/event-source.ts";
 import { KeyNotifications } from "./pubsub/key-notifications.ts";
 import { Subscriptions } from "./pubsub/subscriptions.ts";
 import { Sentinel, type SentinelOptions } from "./sentinel/sentinel.ts";
+import { ScriptLookup } from "./sharing/script-lookup.ts";
+import { Sharing, type SharingDependencies } from "./sharing/sharing.ts";
 import { Tracking } from "./tracking/tracking.ts";
 
 export interface RedisServerDependencies {
@@ -90,6 +92,8 @@ export class RedisServer implements RedisConnectionServer {
   readonly cluster: ClusterMap;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
+  readonly scriptLookup: ScriptLookup;
+  readonly sharing: Sharing;
   readonly functions: FunctionCache;
   readonly checkLibrary: RedisConnectionServer["checkLibrary"];
   readonly subscriptions: Subscriptions;
@@ -166,6 +170,19 @@ export class RedisServer implements RedisConnectionServer {
     this.settings = new Settings(this);
     this.keyEvents = new EventSource(deps.env.clock);
     this.keyNotifications = new KeyNotifications(this);
+    const shared: SharingDependencies = {
+      clock: deps.env.clock,
+      handler: deps.ownHandler,
+      cluster: this.cluster,
+      waitMs: deps.limits.shareWaitMsMax,
+      // Cluster clients send SCRIPT LOAD and CONFIG SET to each node themselves.
+      isActive: () => this.redirect === "forward" && this.sentinel.isSpreading,
+      scripts: this.scripts,
+      settings: this.settings,
+      keyNotifications: this.keyNotifications,
+    };
+    this.sharing = new Sharing(shared);
+    this.scriptLookup = new ScriptLookup(shared, this.sharing);
     this.tracking = new Tracking(this);
     this.times = new CommandTimes(this.clock, this.settings);
     this.sampler = deps.sampler;

@@ -59,8 +59,7 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
           const option = args[2] === undefined ? "SYNC" : optionName(args[2]);
           if (args.length > 3 || (option !== "SYNC" && option !== "ASYNC"))
             throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-          context.server.scripts.clear();
-          context.simple(position, "OK");
+          context.server.sharing.flushScripts(() => context.simple(position, "OK"));
         },
       },
       {

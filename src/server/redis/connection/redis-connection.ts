@@ -22,6 +22,7 @@ import { Delivery } from "../blocking/delivery.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 import { SentinelHandshake } from "../sentinel/handshake.ts";
+import { namesScripts } from "../sharing/script-lookup.ts";
 import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
@@ -234,7 +235,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     pending.plan = plan(pending, this, groups);
     if (pending.homeKey !== undefined) pending.mayLeaveGroup = mayLeaveGroup(pending, this, groups);
     const route = this.#scheduler.routeOf(pending, groups, this.input.bufferedBytes === 0);
-    if (route === undefined || this.#waitsForFunctions(pending) || this.#waitsForRoom(pending)) return false;
+    if (route === undefined || this.#waitsForScripts(pending)) return false;
+    if (this.#waitsForFunctions(pending) || this.#waitsForRoom(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
     this.#sample(pending);
@@ -254,6 +256,13 @@ export class RedisConnection implements ConnectionProtocol, Client {
     const waits = this.connection.isOpen && clock.nowMs() < untilMs;
     this.#startWait = waits ? { untilMs, timer: clock.timer(START_CHECK_MS, this.#resume) } : undefined;
     return waits;
+  }
+
+  /** Whether a command such as EVALSHA has to wait while this node asks the others for a script. */
+  #waitsForScripts(pending: PendingCommand): boolean {
+    const block = pending.command.name === "exec" ? this.transaction?.commands : undefined;
+    if (block === undefined && !namesScripts(pending.command)) return false;
+    return !this.server.scriptLookup.isReadyFor(pending.args, block ?? [pending], this.#resume);
   }
 
   #waitsForFunctions({ command, args, isReadOnly }: PendingCommand): boolean {

@@ -84,7 +84,7 @@ function set(context: CommandContext, args: Arguments, position: number): void {
   const changes = words.flatMap((word, i) =>
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
   );
-  const { access, keyNotifications, settings, tracking } = context.server;
+  const { access, settings, sharing, tracking } = context.server;
   const refusal = settings.change(changes, (index) => quotedArgument(args, 2 + 2 * index).toLowerCase());
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
   const names = new Set(settings.all().map(([name]) => name));
@@ -97,6 +97,8 @@ function set(context: CommandContext, args: Arguments, position: number): void {
     result: refusal?.replace(/ - '.*/s, "") ?? "done",
   });
   tracking.evict();
-  if (refusal === undefined) keyNotifications.follow(() => context.simple(position, "OK"));
-  else context.error(position, refusal);
+  if (refusal !== undefined) context.error(position, refusal);
+  else if (changes.some(([name]) => name === "notify-keyspace-events"))
+    sharing.keyEventsChanged(() => context.simple(position, "OK"));
+  else context.simple(position, "OK");
 }

@@ -90,6 +90,12 @@ export class Settings {
     return undefined;
   }
 
+  /** `letters` must be in the form that CONFIG GET returns. */
+  setKeyEvents(letters: string): void {
+    this.keyEvents = letters;
+    this.areKeyEventsSet = true;
+  }
+
   #set(name: string, value: string): void {
     const setting = this.#free.get(name);
     if (setting !== undefined) this.#setIgnored(name, setting, value);
@@ -97,10 +103,7 @@ export class Settings {
     else if (name === "slowlog-max-len") this.slowCommandsMax = Number(value);
     else if (name === "latency-monitor-threshold") this.latencyThresholdMs = Number(value);
     else if (name === "tracking-table-max-keys") this.trackedKeysMax = Number(value);
-    else if (name === "notify-keyspace-events") {
-      this.keyEvents = value;
-      this.areKeyEventsSet = true;
-    }
+    else if (name === "notify-keyspace-events") this.setKeyEvents(value);
   }
 
   /**
