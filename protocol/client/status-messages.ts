@@ -232,12 +232,17 @@ const engineStatus = {
   filterNegatives: number,
 };
 
+/** The coordinator has a backlog while at least this many steps are in its batch or queued behind it. */
+export const BACKLOG_STEPS = 32;
+
 export interface CoordinatorStatus extends RecordOf<typeof coordinatorStatus> {}
 const coordinatorStatus = {
   /** The requests without a response. */
   waiting: number,
   /** The steps that it has committed in the last one to two minutes. */
   recentSteps: number,
+  /** The part of the last minute, from 0 to 1, in which it had a backlog. Missing before 0.6.0. */
+  backlogShare: optional(number),
   /** The shards that have not acknowledged the end of a batch, and for how long. */
   awaited: list(record({ shard: number, ageMs: number })),
 };
@@ -256,6 +261,25 @@ const transactionStatus = {
   /** Missing unless the node is the coordinator. */
   coordinator: optional(record<CoordinatorStatus>(coordinatorStatus)),
 };
+
+/** The requests with keys that a node's own clients sent in the last minute, estimated from samples. */
+export interface ClientLoad extends RecordOf<typeof clientLoad> {}
+const clientLoad = {
+  /** In all protocols. */
+  perSecond: number,
+  redisPerSecond: number,
+  /** The Redis connections among the samples, which is a lower bound. */
+  redisConnections: number,
+  /** The Redis requests from the IP address that sent the most. */
+  oneHostPerSecond: number,
+  /** Whether the node has `--redirect moved`, and whether it has `--sentinel-master leader`. */
+  redirects: boolean,
+  sentinelNamesLeader: boolean,
+};
+
+/** `prefix` has one character per byte, as in Latin-1. `share` is its part of all keys, from 0 to 1. */
+export interface KeyPrefix extends RecordOf<typeof keyPrefix> {}
+const keyPrefix = { keyspace: text, prefix: text, share: number };
 
 /** What a node has measured about itself. */
 export interface NodeStatus extends RecordOf<typeof nodeStatus> {}
@@ -309,6 +333,13 @@ const nodeStatus = {
   keyspaces: optional(nodeKeyspacesSchema),
   /** Whether a client has set `maxmemory` on the node. */
   ignoresMaxmemory: optional(boolean),
+  /** Only in the status of the cluster, and missing before 0.6.0. */
+  clients: optional(record<ClientLoad>(clientLoad)),
+  /**
+   * The commonest prefixes of the keys in the steps that the node has coordinated in the last minute. Only in
+   * the status of the cluster, and only those that the user may see. Missing if there are none.
+   */
+  stepPrefixes: optional(list(record<KeyPrefix>(keyPrefix))),
   /** All bounded queues, with their limits. */
   queues: list(record<QueueStatus>(queueStatus)),
 };

@@ -1,5 +1,10 @@
 import { isNoTouch } from "../../protocol/client/no-touch.ts";
-import type { KeyWait, Need } from "../../protocol/client/participant-requests.ts";
+import {
+  isKeyNeed,
+  type KeyNeed,
+  type KeyWait,
+  type Need,
+} from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
@@ -11,6 +16,7 @@ import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.t
 import { FETCHED_BYTES_MAX, FetchedKeys } from "./fetched-keys.ts";
 import { Fetcher } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
+import type { KeyMap } from "./key-map.ts";
 import { guessesAfter } from "./key-search.ts";
 import { pause, shardsOf } from "./participants.ts";
 import {
@@ -75,6 +81,8 @@ export class CoordinatorBatch {
   readonly #keys: FetchedKeys;
   /** The first ones have a run. */
   #requests: PendingRequest[];
+  /** The undeclared keys that the runs of each round have used. */
+  readonly #guesses: (readonly [PendingRequest, KeyMap<KeyNeed>])[] = [];
 
   constructor(context: BatchContext, id: BatchId | UnlockedView, requests: PendingRequest[]) {
     const { deps, machine, keptPages } = context;
@@ -101,6 +109,14 @@ export class CoordinatorBatch {
     const shards = this.#context.deps.shards();
     return this.runs.list.flatMap(({ trial }) =>
       trial.waits.map((wait) => ({ ...wait, shard: shardOfSlot(slotOf(wait.key), shards) })),
+    );
+  }
+
+  /** The keys that were locked for a request, declared or not. The receipt of a pop is left out. */
+  keysOf(pending: PendingRequest): Uint8Array[] {
+    const guessed = this.#guesses.flatMap(([owner, keys]) => (owner === pending ? [...keys.values()] : []));
+    return [...pending.declared, ...new Set([...pending.search.found, ...guessed])].flatMap((need) =>
+      isKeyNeed(need) && need.keyspace === pending.request.keyspace ? [need.key] : [],
     );
   }
 
@@ -158,6 +174,8 @@ export class CoordinatorBatch {
    */
   async #fetchMisses(): Promise<void> {
     const { runs } = this;
+    for (const { pending, misses } of runs.list)
+      if (misses.guesses.size > 0) this.#guesses.push([pending, misses.guesses]);
     await this.#fetch(runs.list.map(({ misses }) => [...misses.guesses.values(), ...misses.others]));
     // A reader may have seen such a key expired, and the batch may have seen what that reader has written
     // since.

@@ -75,6 +75,7 @@ export class Coordinator {
     return {
       waiting: generation.waiting,
       recentSteps: this.stats.steps - this.#stepsAtMinutes[0],
+      backlogShare: this.stats.backlog.share,
       awaited: Array.from(generation.finisher.awaited, ([shard, sinceMs]) => ({
         shard,
         ageMs: nowMs - sinceMs,
@@ -104,6 +105,8 @@ export class Coordinator {
     if (replica !== undefined && replica.machine!.commits.generation > 0) this.#start(replica);
     this.#generation?.tick();
     const nowMs = this.#deps.env.clock.nowMs();
+    this.stats.backlog.tick(nowMs);
+    this.#deps.sampler.tick(nowMs);
     if (nowMs < this.#minuteEndMs) return;
     this.#minuteEndMs = nowMs + 60_000;
     this.#stepsAtMinutes = [this.#stepsAtMinutes[1], this.stats.steps];

@@ -6,6 +6,7 @@ import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
+import { Backlog } from "./backlog.ts";
 
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
@@ -30,11 +31,18 @@ export interface CoordinatorDependencies {
   readonly waitingRequestsMax: number;
   /** Counts a step that a full keyspace has refused. */
   readonly refused: (keyspace: KeyspaceId | undefined) => void;
+  /** Keeps the keys of a few committed requests, for `doctor`. */
+  readonly sampler: {
+    isDue(): boolean;
+    /** Copies the keys. */
+    record(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): void;
+    tick(nowMs: number): void;
+  };
   /** The node must stop. */
   readonly fail: (error: Error) => void;
 }
 
-/** Counters since the start of the node. */
+/** Counters since the start of the node, and the backlog of the last minute. */
 export class CoordinatorStats {
   /** The committed batches, and their steps. */
   batches = 0;
@@ -44,4 +52,5 @@ export class CoordinatorStats {
   runs = 0;
   /** The batches that have ended without a commit. */
   aborts = 0;
+  readonly backlog = new Backlog();
 }

@@ -200,8 +200,7 @@ export class Generation {
         sink.reply(requestId, request.kind === "query" && error.error === "TIMEOUT" ? READ_FAILED : error);
       return false;
     }
-    stats.batches++;
-    for (const { steps } of runs.list) stats.steps += steps.count;
+    this.#count(batch);
     // Hand the batch's commit record to the finisher, which sends the record to the participants. If the
     // record is missing, a snapshot from a new leader has replaced this replica's state, and that leader
     // finishes the batch.
@@ -212,6 +211,21 @@ export class Generation {
       pending.sink.reply(pending.requestId, response);
     }
     return true;
+  }
+
+  /** Adds a committed batch to the statistics and the samples. */
+  #count(batch: CoordinatorBatch): void {
+    const { env, sampler } = this.#deps;
+    const { stats } = this.#context;
+    const { list } = batch.runs;
+    let count = 0;
+    for (const { pending, steps } of list) {
+      count += steps.count;
+      if (sampler.isDue()) sampler.record(pending.request.keyspace, batch.keysOf(pending));
+    }
+    stats.batches++;
+    stats.steps += count;
+    stats.backlog.batchCommitted(count + this.#queue.length, list[0]!.pending.startedMs, env.clock.nowMs());
   }
 
   /**

@@ -23,6 +23,7 @@ import { checkKeyspaces } from "./keyspace-sizes.ts";
 import { checkRemovals } from "./removals.ts";
 import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
+import { checkScaling } from "./scaling.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
   hasSystemLeader,
@@ -40,6 +41,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: (status) => [...checkNodes(status), ...checkReplacements(status), ...checkRemovals(status)],
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
+  scaling: checkScaling,
   disks: checkDisks,
   keyspaces: checkKeyspaces,
   clocks: onEachNode(checkClock),

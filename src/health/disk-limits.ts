@@ -6,7 +6,7 @@ import { type Finding, finding } from "./finding.ts";
 const SHARE_MIN = 1 / 3;
 const READ_LESS = "Give the node more memory for the page cache, use a faster disk, or add nodes.";
 
-/** Whether a share of `DiskLoad` shows that the disk is the limit. */
+/** Whether a share of the last minute shows that the disk or the coordinator is the limit. */
 export const isLimiting = (share: number): boolean => share >= SHARE_MIN;
 
 /** Warns if the disk has limited the reads or writes of a node for much of the last minute. */

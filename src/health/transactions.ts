@@ -2,12 +2,21 @@
 
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { onePerGroup, rangeOf } from "../../protocol/client/shard-rows.ts";
-import type { CoordinatorStatus, LockStatus } from "../../protocol/client/status-messages.ts";
-import type { ClusterStatus } from "../../protocol/messages.ts";
+import {
+  BACKLOG_STEPS,
+  type CoordinatorStatus,
+  type LockStatus,
+} from "../../protocol/client/status-messages.ts";
+import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
+import { quoteKey } from "../../protocol/quote-key.ts";
 import { formatRange } from "../../protocol/shard-range.ts";
+import { bytesOfName } from "../lib/bytes.ts";
 import { counted } from "../lib/counted.ts";
-import { duration } from "./figures.ts";
-import type { Finding } from "./finding.ts";
+import { escapeControls } from "../lib/printable-text.ts";
+import { isLimiting } from "./disk-limits.ts";
+import { duration, percent } from "./figures.ts";
+import { type Finding, finding } from "./finding.ts";
 
 type Group = ClusterStatus["shards"][number];
 
@@ -16,6 +25,9 @@ export const STALLED_MS = 1000;
 /** In one to two minutes. */
 const MANY_STEPS = 1000;
 const GROUPS_NAMED_MAX = 3;
+const PREFIXES_NAMED_MAX = 3;
+export const SEE_SCALING = "See docs/scaling.md.";
+const KEEP_TOGETHER = `give the keys of a step the same {hash tag}, or use a database from 1 to 15. For job queues, use a prefix such as {bull}, or better a tag for each queue. ${SEE_SCALING}`;
 
 /** Whether a transaction has needed the coordinator, as far as the nodes that respond know. */
 export function hasCoordinator({ nodes, shards }: Pick<ClusterStatus, "nodes" | "shards">): boolean {
@@ -36,14 +48,41 @@ export function* checkTransactions(cluster: ClusterStatus): Iterable<Finding> {
   if (!hasCoordinator(cluster)) return;
   yield* stallsOf(cluster);
   const steps = coordinatorOf(cluster)?.recentSteps ?? 0;
-  if (steps < MANY_STEPS) return;
-  yield {
-    severity: "note",
-    node: null,
-    cause: `${steps} atomic steps of the last two minutes used several Raft groups; they take more round trips, and all run on ${cluster.shards[COORDINATOR_SHARD]!.leader}`,
-    remedy:
-      "To make them faster, give the keys of a step the same {hash tag}, or use a database from 1 to 15.",
-  };
+  // `checkCoordinatorLimit` gives the same advice.
+  if (steps < MANY_STEPS || isCoordinatorTheLimit(cluster)) return;
+  yield finding(
+    "note",
+    null,
+    `${steps} atomic steps of the last two minutes used several Raft groups; they take more round trips, and all run on ${cluster.shards[COORDINATOR_SHARD]!.leader}${prefixText(cluster)}`,
+    `To make them faster, ${KEEP_TOGETHER}`,
+  );
+}
+
+export function* checkCoordinatorLimit(cluster: ClusterStatus): Iterable<Finding> {
+  if (!isCoordinatorTheLimit(cluster)) return;
+  const share = percent(coordinatorOf(cluster)!.backlogShare!);
+  yield finding(
+    "note",
+    cluster.shards[COORDINATOR_SHARD]!.leader,
+    `the coordinator is the limit: ${BACKLOG_STEPS} or more atomic steps across Raft groups waited for it during ${share} of the last minute${prefixText(cluster)}`,
+    `More nodes do not make these steps faster. Instead, ${KEEP_TOGETHER}`,
+  );
+}
+
+/** During a stall, the steps wait for a group instead. */
+function isCoordinatorTheLimit(cluster: ClusterStatus): boolean {
+  if (!hasCoordinator(cluster)) return false;
+  return isLimiting(coordinatorOf(cluster)?.backlogShare ?? 0) && stallsOf(cluster).length === 0;
+}
+
+/** Empty if the user may see no prefix, or the keys have none in common. */
+function prefixText(cluster: ClusterStatus): string {
+  const prefixes = coordinatingNodeOf(cluster)?.stepPrefixes?.slice(0, PREFIXES_NAMED_MAX) ?? [];
+  const names = prefixes.map(({ keyspace, prefix, share }) => {
+    const place = keyspace === DEFAULT_KEYSPACE ? "" : ` in keyspace ${keyspace}`;
+    return `${quoteKey(bytesOfName(prefix))}${place} (${Math.round(100 * share)}%)`;
+  });
+  return names.length === 0 ? "" : `; their keys most often begin with ${escapeControls(names.join(", "))}`;
 }
 
 /**
@@ -110,8 +149,12 @@ function stalledLocksOf(
   return undefined;
 }
 
-function coordinatorOf({ nodes, shards }: ClusterStatus): CoordinatorStatus | undefined {
-  return nodes.find(({ id }) => id === shards[COORDINATOR_SHARD]!.leader)?.status?.transactions?.coordinator;
+function coordinatorOf(cluster: ClusterStatus): CoordinatorStatus | undefined {
+  return coordinatingNodeOf(cluster)?.transactions?.coordinator;
+}
+
+function coordinatingNodeOf({ nodes, shards }: ClusterStatus): NodeStatus | undefined {
+  return nodes.find(({ id }) => id === shards[COORDINATOR_SHARD]!.leader)?.status ?? undefined;
 }
 
 function remedyFor({ nodes, shards }: ClusterStatus, groups: readonly Group[]): string {

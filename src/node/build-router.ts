@@ -1,4 +1,5 @@
 import { featuresAt } from "../../protocol/features.ts";
+import type { NodeStatus } from "../../protocol/messages.ts";
 import type { Administrators } from "../cluster/access/administrators.ts";
 import type { Requirements } from "../cluster/access/requirements.ts";
 import { Users } from "../cluster/access/users.ts";
@@ -12,14 +13,16 @@ import type { Placement } from "../cluster/placement/placement.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
+import { seededRandom } from "../lib/prng.ts";
 import type { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { CoordinatorRouter } from "../routing/coordinator-router.ts";
 import { FeedRouter } from "../routing/feed-router.ts";
 import { Forwarder, type ForwarderDependencies } from "../routing/forwarder.ts";
 import { RaftMode } from "../routing/raft-mode.ts";
 import { Router } from "../routing/router.ts";
+import { RequestSampler } from "../server/activity/request-sampler.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
-import { answerActivity } from "./activity.ts";
+import { answerActivity, recentLoad, withVisiblePrefixes } from "./activity.ts";
 import type { Components } from "./components.ts";
 import { createLeaderlessMode } from "./leaderless.ts";
 import type { Services } from "./services.ts";
@@ -113,6 +116,7 @@ export function buildRouter(
       participants: new Forwarder(forwarding),
     },
   });
+  const steps = new RequestSampler(seededRandom(clock.wallMs()), clock.nowMs());
   const coordinator: Coordinator = new Coordinator({
     env: services.env,
     host,
@@ -125,6 +129,11 @@ export function buildRouter(
     timings: { silentMs: 2 * forwarding.limits.silentMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     refused: dependencies.keyspaceMeter.refused,
+    sampler: {
+      isDue: () => steps.isDue(),
+      record: (keyspace, keys) => steps.record("binary", "step", keyspace, keys),
+      tick: (nowMs) => steps.tick(nowMs),
+    },
     fail: services.options.onFatal,
   });
   const status: Components["status"] = (listed) =>
@@ -136,6 +145,7 @@ export function buildRouter(
       ...services.peers.queues,
       snapshots.queue,
     ]);
+  const memberStatus = (): NodeStatus => ({ ...status(), ...recentLoad(services, keyspaces, steps.samples) });
   const topology = topologyOf(host, membership, leaders, view);
   const backups = new BackupService({
     self: id,
@@ -202,8 +212,11 @@ export function buildRouter(
     features,
     activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
-    clusterStatus: (sink, requestId) =>
-      collectClusterStatus(services, dependencies, status(), sink, requestId),
+    memberStatus: () => ({ kind: "nodeStatus", status: memberStatus() }),
+    clusterStatus: (caller, sink, requestId) => {
+      const filtered = withVisiblePrefixes(services.access, caller, sink);
+      collectClusterStatus(services, dependencies, memberStatus(), filtered, requestId);
+    },
   });
   return { backups, coordinator, router, status };
 }

@@ -19,6 +19,7 @@
  * (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
  */
 
+import { type Caller, callerOf } from "../../protocol/client/caller.ts";
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
@@ -79,6 +80,8 @@ export interface RouterDependencies {
   readonly scanLimits: { readonly gathers: ScanLimits; readonly shardScans: ScanLimits };
   readonly topology: (request: TopologyRequest) => ClientResponse;
   readonly nodeStatus: () => ClientResponse;
+  /** This node's part of the status of the cluster. It names key prefixes, so it is only for peers. */
+  readonly memberStatus: () => ClientResponse;
   readonly activity: (request: Activity) => ClientResponse;
   readonly administration: Administration;
   readonly backups: Pick<BackupService, "execute">;
@@ -88,7 +91,7 @@ export interface RouterDependencies {
   readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
   /** Asks the other nodes for their status, and replies when they have answered or a deadline has passed. */
-  readonly clusterStatus: (sink: ReplySink, requestId: number) => void;
+  readonly clusterStatus: (caller: Caller | undefined, sink: ReplySink, requestId: number) => void;
 }
 
 const PONG: ClientResponse = { kind: "pong" };
@@ -193,7 +196,9 @@ export class Router implements RequestHandler {
    * request would let later requests overtake its retry.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    this.#admit(request, sink, requestId, routing, true);
+    if (request.kind === "status" && request.scope === "node")
+      sink.reply(requestId, this.#deps.memberStatus());
+    else this.#admit(request, sink, requestId, routing, true);
   }
 
   /**
@@ -304,7 +309,7 @@ export class Router implements RequestHandler {
         break;
       case "status":
         if (request.scope === "node") sink.reply(requestId, this.#deps.nodeStatus());
-        else this.#deps.clusterStatus(sink, requestId);
+        else this.#deps.clusterStatus(callerOf(request), sink, requestId);
         break;
       case "activity":
         sink.reply(requestId, this.#deps.activity(request));

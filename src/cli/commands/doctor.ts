@@ -18,8 +18,8 @@ export const DOCTOR_COMMAND: Command = {
   options: [],
   summary: "check the cluster, and say what to fix",
   details: [
-    "Checks nodes, redundancy, groups, disks, clocks, versions, certificates, access",
-    "and the age of the last backup.",
+    "Checks nodes, redundancy, groups, scaling, disks, clocks, versions,",
+    "certificates, access and the age of the last backup.",
     "Exit code 0: healthy; 1: warnings; 2: critical, or the check could not run.",
   ],
   examples: ["doctor"],

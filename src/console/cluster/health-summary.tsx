@@ -14,11 +14,14 @@ export function HealthSummary({ overview }: { readonly overview: Overview }): JS
   const all = overview.checks.flatMap(({ findings }) => findings);
   const having = (severity: Finding["severity"]): Finding[] => all.filter((it) => it.severity === severity);
   const problems = [...having("critical"), ...having("warning")];
-  const notes = having("note");
+  // These notes explain why the cluster is slow, so they are not folded away.
+  const limits = overview.checks.find(({ name }) => name === "scaling")?.findings ?? [];
+  const shown = [...problems, ...limits];
+  const notes = having("note").filter((note) => !limits.includes(note));
   return (
     <section class={`card health ${overview.health}`} aria-label="Health">
       <h1 aria-live="polite">{summaryOf(overview, problems.length)}</h1>
-      {problems.length > 0 && <Findings findings={problems} />}
+      {shown.length > 0 && <Findings findings={shown} />}
       {notes.length > 0 && (
         <details>
           <summary>{counted(notes.length, "note")}</summary>

@@ -17,6 +17,8 @@ import type { Random } from "../../lib/prng.ts";
 export interface Sample {
   readonly atMs: number;
   readonly protocol: ClientProtocolName;
+  /** The `host:port` of a Redis connection, and otherwise empty. */
+  readonly client: string;
   readonly command: string;
   readonly keyspace: KeyspaceId | undefined;
   readonly keys: readonly SampledKey[];
@@ -33,7 +35,7 @@ export interface SampledKey {
   readonly hash: number | undefined;
 }
 
-const WINDOW_MS = 60_000;
+export const WINDOW_MS = 60_000;
 /**
  * A budget of credits controls the sampling rate. A sample costs one credit per key, and at least one. When
  * the credits run out, the rate is halved. When they reach `CREDIT_MAX`, the rate is doubled. In both cases,
@@ -80,12 +82,13 @@ export class RequestSampler {
     command: string,
     keyspace: KeyspaceId | undefined,
     keys: readonly Uint8Array[],
+    client = "",
   ): Sample {
     const stride = Math.ceil(keys.length / KEYS_PER_SAMPLE_MAX) || 1;
     const kept: SampledKey[] = [];
     for (let at = this.#random.below(stride); at < keys.length; at += stride) kept.push(copyOf(keys[at]!));
     const atMs = this.#secondStartedMs;
-    const sample = { atMs, protocol, command, keyspace, keys: kept, stride, weight: this.#interval };
+    const sample = { atMs, protocol, client, command, keyspace, keys: kept, stride, weight: this.#interval };
     this.#samples.push(sample);
     this.#credit -= kept.length || 1;
     if (this.#credit <= 0) this.#changeInterval(2 * this.#interval);

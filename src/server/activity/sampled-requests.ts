@@ -22,6 +22,7 @@ const METHOD_NAMES: { readonly [Kind in ClientRequest["kind"]]?: string } = {
 interface RedisClient {
   /** Empty for a command that came through HTTP. */
   readonly local: string;
+  readonly remote: string;
   readonly database: { readonly id: KeyspaceId } | undefined;
 }
 
@@ -29,13 +30,13 @@ export function recordCommand(
   sampler: RequestSampler,
   { name, usedKeys }: Command,
   args: Arguments,
-  { local, database }: RedisClient,
+  { local, remote, database }: RedisClient,
 ): void {
   const keys: Uint8Array[] = [];
   for (const { spec } of usedKeys) findKeys(spec, args, keys);
   // With the option DB, the destination is a key of another keyspace, whose names not every user may see.
   if (name === "copy" && args.length > 4) keys.pop();
-  sampler.record(local === "" ? "http" : "redis", name.toUpperCase(), database?.id, keys);
+  sampler.record(local === "" ? "http" : "redis", name.toUpperCase(), database?.id, keys, remote);
 }
 
 /**

@@ -1,0 +1,66 @@
+import { expect, test } from "bun:test";
+import type { ClientLoad } from "../../protocol/client/status-messages.ts";
+import type { ClusterStatus } from "../../protocol/messages.ts";
+import { checkScaling } from "./scaling.ts";
+
+const IDLE: ClientLoad = {
+  perSecond: 0,
+  redisPerSecond: 0,
+  redisConnections: 0,
+  oneHostPerSecond: 0,
+  redirects: false,
+  sentinelNamesLeader: false,
+};
+const BUSY = { perSecond: 9000, redisPerSecond: 9000, redisConnections: 40, oneHostPerSecond: 900 };
+
+/** A number is a node of an earlier version with so many clients, and `null` is a node that is down. */
+type Node = Partial<ClientLoad> | number | null;
+
+function adviceFor(nodes: readonly Node[], { groups = 4, featureLevel = 6 } = {}): readonly string[] {
+  const statusOf = (node: NonNullable<Node>, id: string) =>
+    typeof node === "number"
+      ? { id, peers: [{ connected: true }], requests: { connections: node + 1 } }
+      : { id, clients: { ...IDLE, ...node } };
+  const cluster = {
+    featureLevel,
+    redundancy: { replicas: 3 },
+    shards: Array.from({ length: groups }, (_, shard) => ({ shard, leader: "n1" })),
+    nodes: nodes.map((node, at) => ({
+      standing: "member",
+      status: node === null ? null : statusOf(node, `n${at + 1}`),
+    })),
+  } as unknown as ClusterStatus;
+  return checkScaling(cluster).map(({ severity, node, remedy }) => `${severity} ${node}: ${remedy}`);
+}
+
+test.each<[string, Parameters<typeof adviceFor>, string]>([
+  ["many hosts", [[{}, BUSY, {}, {}]], "n2: Connect through Sentinel"],
+  ["a node that is down", [[BUSY, null, {}, {}]], "n1: Connect through Sentinel"],
+  [
+    "one address",
+    [[{ ...BUSY, oneHostPerSecond: 8000 }, {}, {}, {}]],
+    "n1: Most of these requests come from",
+  ],
+  [
+    "the setting",
+    [[BUSY, {}, { sentinelNamesLeader: true }, {}]],
+    "n1: Restart n3 without --sentinel-master",
+  ],
+  ["an upgrade", [[BUSY, 2, 0, {}], { featureLevel: 5 }], "n1: Finish the upgrade"],
+])("the remedy for most clients on one node fits %s", (_, cluster, expected) => {
+  expect(adviceFor(...cluster)).toEqual([expect.stringContaining(`note ${expected}`)]);
+});
+
+test.each<[string, Parameters<typeof adviceFor>]>([
+  ["an idle cluster", [[{}, {}, {}, {}]]],
+  ["spread clients", [[BUSY, BUSY, {}, {}]]],
+  ["three nodes", [[BUSY, {}, {}]]],
+  ["one group with spares", [[BUSY, {}, {}, {}, {}], { groups: 1 }]],
+  ["a light load", [[{ ...BUSY, perSecond: 500, redisPerSecond: 500 }, {}, {}, {}]]],
+  ["a handful of connections", [[{ ...BUSY, redisConnections: 5 }, {}, {}, {}]]],
+  ["a hot key of the client library", [[{ ...BUSY, perSecond: 90_000 }, {}, {}, {}]]],
+  ["a hot key of cluster clients", [[{ ...BUSY, redirects: true }, {}, {}, {}]]],
+  ["older nodes with as many clients", [[BUSY, 40, 40, 40], { featureLevel: 5 }]],
+])("there is no finding for %s", (_, cluster) => {
+  expect(adviceFor(...cluster)).toEqual([]);
+});

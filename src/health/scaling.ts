@@ -1,0 +1,65 @@
+/**
+ * Why more nodes would not serve more requests. These findings are notes: the cluster works, and the remedy
+ * is usually a change to its clients.
+ */
+
+import { onePerGroup } from "../../protocol/client/shard-rows.ts";
+import type { ClientLoad } from "../../protocol/client/status-messages.ts";
+import { levelOf } from "../../protocol/features.ts";
+import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
+import { percent } from "./figures.ts";
+import { type Finding, finding } from "./finding.ts";
+import { checkCoordinatorLimit, SEE_SCALING } from "./transactions.ts";
+
+/** A node serves a lower load with ease, and a few connections cannot spread evenly. */
+const REQUESTS_PER_SECOND_MIN = 1000;
+const CONNECTIONS_MIN = 10;
+
+export function checkScaling(cluster: ClusterStatus): readonly Finding[] {
+  return [...checkClientSpread(cluster), ...checkCoordinatorLimit(cluster)];
+}
+
+/**
+ * Only Redis clients can be on the wrong node. The client library and clients that follow MOVED send each
+ * request to the leader of its key, so a hot key would look the same, but needs another remedy.
+ */
+function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
+  const members = cluster.nodes.filter(({ standing }) => standing === "member");
+  const { redundancy, shards } = cluster;
+  // In a small cluster, Sentinel sends all clients to one node on purpose.
+  if (members.length <= Math.max(3, redundancy?.replicas ?? 0) || onePerGroup(shards).length < 2) return;
+  const running = cluster.nodes.flatMap(({ status }) => status ?? []);
+  const total = running.reduce((sum, { clients }) => sum + (clients?.perSecond ?? 0), 0);
+  const older = running.filter(({ clients }) => clients === undefined);
+  // Older nodes do not report their load, so assume that each of their connections is a busy client.
+  const unknownConnections = older.reduce((sum, status) => sum + clientConnectionsOf(status), 0);
+  for (const { id, clients } of running) {
+    if (clients === undefined || clients.redirects) continue;
+    const { redisConnections, redisPerSecond } = clients;
+    if (redisPerSecond < REQUESTS_PER_SECOND_MIN || redisConnections < CONNECTIONS_MIN) continue;
+    const share = redisPerSecond / (total + (unknownConnections * redisPerSecond) / redisConnections);
+    if (share <= 1 / 2) continue;
+    yield finding(
+      "note",
+      id,
+      `most clients are on this node: in the last minute, its Redis clients sent about ${redisPerSecond} requests a second, or ${percent(share)} of the cluster's load`,
+      `${remedyFor(cluster, running, clients)} ${SEE_SCALING}`,
+    );
+  }
+}
+
+/** The connections of a node include one from each connected peer. */
+function clientConnectionsOf({ peers, requests }: NodeStatus): number {
+  return Math.max(0, requests.connections - peers.filter(({ connected }) => connected).length);
+}
+
+function remedyFor(cluster: ClusterStatus, running: readonly NodeStatus[], load: ClientLoad): string {
+  if (2 * load.oneHostPerSecond > load.redisPerSecond)
+    return "Most of these requests come from one address, such as a proxy, a NAT gateway or a single host, and Sentinel gives one address one node. Give the clients the addresses of different nodes, or use a TCP load balancer.";
+  if ((cluster.featureLevel ?? 1) < levelOf("spreadClients").level)
+    return "Finish the upgrade, and connect through Sentinel. Until all nodes are upgraded, Sentinel names the same node to all clients.";
+  const naming = running.filter(({ clients }) => clients?.sentinelNamesLeader).map(({ id }) => id);
+  if (naming.length > 0)
+    return `Restart ${naming.join(", ")} without --sentinel-master leader, which names the same node to all clients, and connect through Sentinel.`;
+  return "Connect through Sentinel, which spreads clients by their address. Clients that already do so may keep their node until they reconnect, and a few hosts can get the same node by chance.";
+}
