@@ -2,12 +2,16 @@
 import { expect, test } from "bun:test";
 import { Redis, type RedisOptions } from "ioredis";
 import { createSentinel } from "redis";
+import { nodeId } from "../../protocol/ids.ts";
+import { masterFor } from "../../src/server/redis/sentinel/master-for.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
+import { pythonWithRedis } from "../support/prerequisites.ts";
+import { Counter, type Library } from "../support/sentinel/counter.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-type Options = Pick<RedisOptions, "sentinels" | "failoverDetector" | "role" | "protocol">;
+type Options = Pick<RedisOptions, "sentinels" | "updateSentinels" | "failoverDetector" | "role" | "protocol">;
 
 const addressesOf = (nodes: readonly NodeProcess[]) => nodes.map(({ port }) => ({ host: "127.0.0.1", port }));
 
@@ -110,6 +114,92 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
     }
   });
 }, 90_000);
+
+/** The node that Sentinel names to `host` while all nodes serve. */
+function homeOf(cluster: TestCluster, host: string): NodeProcess {
+  const nodes = cluster.nodes.map(({ id }) => ({ id: nodeId(id) }));
+  return cluster.node(masterFor(nodes, `${host}:1`)!.id);
+}
+
+/**
+ * Starts each library on a host whose home is `node`. A busy machine can stall that node, and a client that
+ * gets a substitute stays there, so such a client is replaced.
+ */
+function startCounters(cluster: TestCluster, node: NodeProcess, sentinels: readonly NodeProcess[]) {
+  const hosts = Array.from({ length: 200 }, (_, i) => `127.0.0.${i + 2}`);
+  const host = hosts.find((each) => homeOf(cluster, each) === node)!;
+  const ports = sentinels.map(({ port }) => port);
+  const libraries: Library[] = ["ioredis", "node-redis"];
+  if (pythonWithRedis() !== undefined) libraries.push("redis-py");
+  return libraries.map((library) =>
+    eventually(`${library} on ${host} uses ${node.id}`, 40_000, async () => {
+      await using attempt = new AsyncDisposableStack();
+      const counter = attempt.use(new Counter(library, host, ports));
+      const first = await counter.increment();
+      expect(first.client).toStartWith(`${host}:`);
+      expect(first.node).toBe(node.address);
+      attempt.move();
+      return { counter, count: first.count };
+    }),
+  );
+}
+
+test("five nodes spread clients by host, and a hanging or killed node moves only its own", async () => {
+  // With this timeout, a busy machine rarely makes a node seem to hang.
+  const flags = ["--election-timeout-ms", "1000"];
+  await withCluster({ nodes: 5, shards: "default", flags }, async (cluster) => {
+    const home = homeOf(cluster, "127.0.0.1");
+    const [killed, third] = cluster.others(home) as [NodeProcess, NodeProcess];
+    // node-redis does not notice if its sentinel hangs, so this is the last node that it would ask.
+    const hanging = cluster.others(home).at(-1)!;
+    await using stack = new AsyncDisposableStack();
+    const clients = await Promise.all(
+      [killed, hanging]
+        .flatMap((node) => startCounters(cluster, node, [killed, home, third]))
+        .map(async (started) => {
+          const client = await started;
+          stack.use(client.counter);
+          return client;
+        }),
+    );
+    const countWithout = (lost: NodeProcess) =>
+      Promise.all(
+        clients.map(async (client) => {
+          const { count, node } = await client.counter.increment();
+          // An INCR that is repeated after a lost reply counts twice.
+          expect(count).toBeGreaterThan(client.count);
+          expect(node).not.toBe(lost.address);
+          client.count = count;
+        }),
+      );
+
+    using listener = await RespClient.connect(third.port);
+    await listener.call("SUBSCRIBE", "+sdown");
+    await eventually(
+      "this host gets its home",
+      20_000,
+      async () => (await masterOf(cluster, third)) === home,
+    );
+    const options = { failoverDetector: true, sentinels: addressesOf([third]), updateSentinels: false };
+    const bystander = stack.adopt(ioredis(cluster, options), (client) => client.disconnect());
+    await new Promise((resolve) => bystander.once("failoverSubscribed", resolve));
+    await bystander.ping();
+    const { stream } = bystander;
+
+    hanging.pause();
+    await countWithout(hanging);
+    hanging.resume();
+    await eventually("the node has returned", 20_000, async () =>
+      (await ask(third, "REPLICAS", "jobs")).includes(hanging.address),
+    );
+    await killed.kill();
+    await countWithout(killed);
+
+    // If a busy machine has stalled the bystander's node too, the bystander was right to leave it.
+    const wasHomeLost = listener.raw.received.includes("\nmaster ");
+    expect(stream.destroyed && !wasHomeLost).toBe(false);
+  });
+}, 180_000);
 
 test("a single node is master and replica, under any name and under the listed ones", async () => {
   await withCluster({ nodes: 1, flags: ["--sentinel-names", "one,two"] }, async (cluster) => {

@@ -39,7 +39,7 @@ export function missingPrerequisites(): string[] {
       (name) =>
         [`${name} in FLOTILLA_TEST_PEERS`, peers.includes(name), "imports, exports and comparisons"] as const,
     ),
-    ["redis-py", pythonWithRedis() !== undefined, "the scans of cluster clients"],
+    ["redis-py", pythonWithRedis() !== undefined, "cluster and Sentinel clients"],
     ["SeaweedFS' weed", WEED !== null, "backups to S3"],
     ["prometheus and promtool", onPath("prometheus", "promtool"), "the alerts and the dashboard"],
     ["Chromium", CHROMIUM !== null, "the web console"],
