@@ -5,6 +5,7 @@
  */
 import { Command, InvalidArgumentError } from "commander";
 import { plainTable } from "../src/cli/table.ts";
+import { chartOf, type Series } from "./scale/chart.ts";
 import { checkModel } from "./scale/check.ts";
 import { EVENT_NAMES, EVENTS } from "./scale/events.ts";
 import { LOAD_NAMES, type LoadName } from "./scale/loads.ts";
@@ -34,6 +35,7 @@ interface Options {
   readonly flags?: string;
   readonly seed: number;
   readonly events?: true;
+  readonly chart?: string;
 }
 
 const program = new Command("bench:scale")
@@ -52,6 +54,7 @@ const program = new Command("bench:scale")
   .option("--flags <flags>", 'further flags of each node, such as "--groups 16"')
   .option("--seed <n>", "seed of the keys, the clients' addresses and the nodes' timers", upTo(2 ** 31), 1)
   .option("--events", "also print the events per request")
+  .option("--chart <file>", "also draw the rates as SVG")
   .action(predict);
 program
   .command("prices")
@@ -60,23 +63,25 @@ program
 program.command("check").description("Compare the model with three and nine real nodes.").action(check);
 await program.parseAsync();
 
-async function predict({ nodes: sizes, loads, clients, events }: Options): Promise<void> {
+async function predict({ nodes: sizes, loads, clients, events, chart }: Options): Promise<void> {
   const options = await modelOptions();
   console.log(`Results of a model, with ${clients} clients per node and seed ${options.seed}.`);
   const head = ["load", "nodes", "requests/s", "gain", "CPU µs/request", "idlest node", "busiest node"];
   const table = plainTable(head, {}, { right: [1, 2, 3, 4, 5, 6] });
+  const series: Series[] = [];
   for (const load of loads) {
-    let firstRate: number | undefined;
+    const rates: number[] = [];
+    series.push({ name: load, rates });
     for (const nodes of sizes) {
       const result = await measureModel({ ...options, nodes }, load, clients);
       const rate = rateOf(result);
-      firstRate ??= rate;
+      rates.push(rate);
       const busy = result.nodes.map(({ cpuMicros }) => cpuMicros / 1000 / result.durationMs);
       table.push([
         load,
         String(nodes),
         rate.toFixed(0),
-        (rate / firstRate).toFixed(2),
+        (rate / rates[0]!).toFixed(2),
         workPerRequest(result).cpuMicros.toFixed(0),
         ...[Math.min(...busy), Math.max(...busy)].map((share) => `${(100 * share).toFixed(0)}%`),
       ]);
@@ -84,6 +89,8 @@ async function predict({ nodes: sizes, loads, clients, events }: Options): Promi
     }
   }
   console.log(table.toString());
+  const title = `Requests a second with ${clients} clients per node (results of a model)`;
+  if (chart !== undefined) await Bun.write(chart, chartOf(title, sizes, series));
 }
 
 async function price(): Promise<void> {

@@ -31,7 +31,7 @@ const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&",
  */
 const BACKGROUND_GROUPS = [
   /^\.\/(protocol|src\/(cluster|data|gossip|leaderless|lib|node|placement|raft|redis|replica|routing)|test\/(house|sim(?!\/(mutants|runs)\.slow)|generated(?!\/(sizes-replication|connection-commands|key-states|http|random-commands))))\//,
-  /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage|transfer)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
+  /^\.\/(bench\/(engine|scale)\/|src\/(backup|cli|client|storage|transfer)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)|sim\/(mutants|runs)\.slow))/,
 ];
 
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
