@@ -162,6 +162,8 @@ export class LogFlusher {
     // this order, the new entries and those messages leave in the same network frame.
     for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
+    // Entries that arrived during this flush need a turn, which starts the next flush.
+    for (const replica of this.#gathered) wake(replica);
     for (const replica of flushed) replica.flushEnded(nowMs);
     removals.flushEnded();
   }
