@@ -6,6 +6,7 @@ import type { Env } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { systemLimits, systemMemoryUse } from "../../src/env/system-limits.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
+import { systemUsage } from "../../src/env/system-usage.ts";
 import { parseNodeConfig } from "../../src/node/command-line/node-arguments.ts";
 import { machineSizes } from "../../src/node/machine-sizes.ts";
 import { createNode } from "../../src/node/node.ts";
@@ -27,6 +28,7 @@ const env: Env = {
   background: bunBackground(),
   log: { debug: () => {}, info: () => {}, warn: console.error, error: console.error },
   memoryUse: systemMemoryUse,
+  usage: systemUsage,
 };
 countCalls(count);
 countSystemCalls(env, count);

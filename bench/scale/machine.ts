@@ -50,6 +50,8 @@ export class Timeline {
  * machine that pays nothing is infinitely fast.
  */
 export class Machine implements Clock {
+  /** The sum of all payments. */
+  busyMs = 0;
   readonly #timeline: Timeline;
   /** When the work that has been paid for ends. */
   #busyUntilMs = 0;
@@ -71,6 +73,7 @@ export class Machine implements Clock {
 
   pay(durationMs: number): void {
     this.#busyUntilMs = this.nowMs() + durationMs;
+    this.busyMs += durationMs;
   }
 
   timer(delayMs: number, callback: () => void): Timer {

@@ -172,6 +172,11 @@ export class Model implements Testbed, Disposable {
       background: this.#backgroundOf(machine, disk),
       log: QUIET,
       memoryUse: () => ({ residentBytes: 0, heapBytes: 0 }),
+      usage: {
+        cpuSeconds: () => machine.busyMs / 1000,
+        runnableMs: () => machine.busyMs,
+        diskSpace: () => undefined,
+      },
     };
     this.#delaySyncs(disk);
     countSystemCalls(env, this.#charge);

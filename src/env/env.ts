@@ -22,6 +22,8 @@ export interface Env {
 
 export interface ResourceUsage {
   cpuSeconds(): number;
+  /** How long this thread has run or waited for a core, or `undefined` if the system does not tell. */
+  runnableMs(): number | undefined;
   /** Returns the space of the file system that holds `directory`, or `undefined` if it is unknown. */
   diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | undefined;
 }

@@ -1,10 +1,19 @@
-import { statfsSync } from "node:fs";
+import { readFileSync, statfsSync } from "node:fs";
 import type { ResourceUsage } from "./env.ts";
 
 export const systemUsage: ResourceUsage = {
   cpuSeconds() {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
+  },
+  runnableMs() {
+    try {
+      const [runningNs, waitingNs] = readFileSync("/proc/thread-self/schedstat", "latin1").split(" ");
+      return (Number(runningNs) + Number(waitingNs)) / 1e6;
+    } catch {
+      // Only Linux has this file, and reading it needs a free file descriptor.
+      return undefined;
+    }
   },
   diskSpace(directory) {
     try {

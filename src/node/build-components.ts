@@ -3,6 +3,7 @@ import { historyOf } from "../../protocol/client/feed-history.ts";
 import { featuresAt } from "../../protocol/features.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
+import { widthOf } from "../../protocol/shard-range.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
@@ -23,6 +24,7 @@ import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { DEFAULT_REPAIR } from "../leaderless/repair.ts";
+import { CpuSaturation } from "../replica/cpu-saturation.ts";
 import { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../replica/feed/feed-sizes.ts";
 import { leaderAgeMs } from "../replica/feed/leader-age.ts";
@@ -111,6 +113,7 @@ export async function buildComponents(
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
   const eventLoop = new EventLoopMonitor(tickMs);
+  const cpu = new CpuSaturation(() => env.usage?.runnableMs());
   const host: ReplicaHost = new ReplicaHost({
     env,
     self: id,
@@ -118,6 +121,9 @@ export async function buildComponents(
     leaderPreference: (group) => membership.leaderPreference(group),
     mayTakePart: () => membership.mayTakePart,
     isTimeSettled: () => services.clock.isSettled,
+    // The only group of a cluster has large entries anyway.
+    mustSaveCpu: (shards) =>
+      widthOf(shards) < membership.replicaSets.length && cpu.isSaturated(env.clock.nowMs()),
     timings: services.timings,
     workLimits: services.workLimits,
     engine,

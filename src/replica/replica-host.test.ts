@@ -637,3 +637,41 @@ test("a leader removes itself if all remaining voters decline to lead and would 
   await hosts.clock.until(() => !replica.members.voters.includes(leader.id), 20_000);
   expect(replica.term).toBe(term);
 });
+
+describe("while an entry waits for its commit, later writes", () => {
+  /** Sends three writes in separate turns, while the followers take `syncMs` to store the first. */
+  async function writeThree(mustSaveCpu: boolean, syncMs: number) {
+    const hosts = new Hosts(3);
+    const leader = await hosts.leaderOf(1);
+    await hosts.pass(200);
+    leader.mustSaveCpu = mustSaveCpu;
+    for (const member of hosts.members.values()) if (member !== leader) member.syncMs = syncMs;
+    const lastIndex = () => leader.host.replicas[1]!.status().lastIndex;
+    const before = lastIndex();
+    const startMs = hosts.clock.nowMs();
+    const writes: { answer?: ClientResponse }[] = [];
+    for (const key of ["a", "b", "c"]) {
+      writes.push(leader.put(1, key, "v"));
+      await hosts.pass(0.2);
+    }
+    return { hosts, writes, startMs, entries: () => lastIndex() - before };
+  }
+
+  test.each([
+    ["get entries of their own", false, 3],
+    ["share one entry if the node must save CPU time", true, 2],
+  ])("%s", async (_name, mustSaveCpu, expected) => {
+    const { hosts, writes, startMs, entries } = await writeThree(mustSaveCpu, 1);
+    await hosts.clock.until(() => writes.every(({ answer }) => answer !== undefined));
+    expect(writes.map(outcome)).toEqual(["boolean", "boolean", "boolean"]);
+    expect(entries()).toBe(expected);
+    expect(hosts.clock.nowMs() - startMs).toBeLessThan(3);
+  });
+
+  test("wait for at most a tick if the commit is slow", async () => {
+    const { hosts, entries } = await writeThree(true, 200);
+    expect(entries()).toBe(1);
+    await hosts.pass(TIMINGS.tickMs + 2);
+    expect(entries()).toBe(2);
+  });
+});

@@ -74,6 +74,8 @@ export interface HostDependencies {
    * clock, this is false for at most a second, and writes wait.
    */
   readonly isTimeSettled: () => boolean;
+  /** Whether the group of these shards should make fewer and larger entries, to save CPU time. */
+  readonly mustSaveCpu: (shards: ShardRange) => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
@@ -102,6 +104,8 @@ export interface HostDependencies {
 
 /** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
+/** On a saturated node, writes wait for the commit of their group's last entry while that is this young. */
+const ENTRY_SPACING_MS = 2;
 /** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
@@ -476,7 +480,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (mayPropose && this.#overBudget.size > 0) this.#resumeWrites(advanced);
     for (const replica of advanced) {
       this.#active.activate(replica);
-      replica.advance(mayPropose);
+      replica.advance(mayPropose && !this.#holdsWrites(replica));
       this.#flusher.advanced(replica);
       if (this.budget.isSpent && replica.hasQueuedWrites) this.#overBudget.add(replica);
     }
@@ -496,6 +500,16 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     // index. A restart replays the log from that index, and must neither skip nor repeat a write.
     engine.sealIfFull(buffer.heldBytes);
     this.pacer.update();
+  }
+
+  /**
+   * Each entry costs CPU time on every replica, however few writes it has. When many groups share the writes,
+   * their small entries can use up the CPU. The followers' replies wake the replica again.
+   */
+  #holdsWrites(replica: Replica): boolean {
+    const { env, mustSaveCpu } = this.#deps;
+    if (!replica.hasQueuedWrites || replica.space === undefined) return false;
+    return replica.awaitsCommit(env.clock.nowMs() - ENTRY_SPACING_MS) && mustSaveCpu(replica.shards);
   }
 
   /**

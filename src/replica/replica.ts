@@ -157,6 +157,8 @@ export class Replica {
   #isExpiring = false;
   /** Whether the keys of a keyspace with a size limit are being counted. */
   #isCounting = false;
+  /** When this node last proposed queued writes. */
+  #proposedAtMs = Number.NEGATIVE_INFINITY;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
   /** For how many ticks this replica has had unanswered writes since it lost its leadership. */
@@ -859,6 +861,12 @@ export class Replica {
     if (this.#mustEvict) this.#writes.proposeEviction();
     if (this.#writes.hasQueued) this.#writes.propose();
     if (this.#writes.hasQueued || this.#core.lastIndex !== lastIndex) this.#idleTicks = 0;
+    if (this.#core.lastIndex !== lastIndex) this.#proposedAtMs = this.#deps.clock.nowMs();
+  }
+
+  /** Whether writes that this node proposed after `sinceMs` are not committed yet. */
+  awaitsCommit(sinceMs: number): boolean {
+    return this.#proposedAtMs > sinceMs && this.#core.commitIndex < this.#core.lastIndex;
   }
 
   #submitReads(): void {
