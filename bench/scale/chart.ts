@@ -45,6 +45,7 @@ export function chartOf(title: string, sizes: readonly number[], series: readonl
     });
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" font-family="sans-serif" font-size="12">`,
+    `<title>${title}</title>`,
     `<rect width="${WIDTH}" height="${HEIGHT}" fill="#fff"/>`,
     text(PLOT.left, 22, title, 'font-size="14"'),
     ...grid,

@@ -174,7 +174,7 @@ export class Model implements Testbed, Disposable {
       memoryUse: () => ({ residentBytes: 0, heapBytes: 0 }),
       usage: {
         cpuSeconds: () => machine.busyMs / 1000,
-        runnableMs: () => machine.busyMs,
+        threadTimes: () => ({ runningMs: machine.busyMs, waitingMs: 0 }),
         diskSpace: () => undefined,
       },
     };

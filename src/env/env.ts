@@ -22,10 +22,16 @@ export interface Env {
 
 export interface ResourceUsage {
   cpuSeconds(): number;
-  /** How long this thread has run or waited for a core, or `undefined` if the system does not tell. */
-  runnableMs(): number | undefined;
+  /** Returns the times of the calling thread, or `undefined` if the system does not report them. */
+  threadTimes(): ThreadTimes | undefined;
   /** Returns the space of the file system that holds `directory`, or `undefined` if it is unknown. */
   diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+}
+
+/** How long a thread has run since its start, and how long it has waited for a core. */
+export interface ThreadTimes {
+  readonly runningMs: number;
+  readonly waitingMs: number;
 }
 
 export interface MemoryUse {

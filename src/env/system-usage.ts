@@ -6,10 +6,10 @@ export const systemUsage: ResourceUsage = {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   },
-  runnableMs() {
+  threadTimes() {
     try {
       const [runningNs, waitingNs] = readFileSync("/proc/thread-self/schedstat", "latin1").split(" ");
-      return (Number(runningNs) + Number(waitingNs)) / 1e6;
+      return { runningMs: Number(runningNs) / 1e6, waitingMs: Number(waitingNs) / 1e6 };
     } catch {
       // Only Linux has this file, and reading it needs a free file descriptor.
       return undefined;

@@ -24,7 +24,7 @@ import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { DEFAULT_REPAIR } from "../leaderless/repair.ts";
-import { CpuSaturation } from "../replica/cpu-saturation.ts";
+import { EntrySpacing } from "../replica/entry-spacing.ts";
 import { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../replica/feed/feed-sizes.ts";
 import { leaderAgeMs } from "../replica/feed/leader-age.ts";
@@ -113,7 +113,7 @@ export async function buildComponents(
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
   const eventLoop = new EventLoopMonitor(tickMs);
-  const cpu = new CpuSaturation(() => env.usage?.runnableMs());
+  const spacing = new EntrySpacing(() => env.usage?.threadTimes());
   const host: ReplicaHost = new ReplicaHost({
     env,
     self: id,
@@ -122,8 +122,8 @@ export async function buildComponents(
     mayTakePart: () => membership.mayTakePart,
     isTimeSettled: () => services.clock.isSettled,
     // The only group of a cluster has large entries anyway.
-    mustSaveCpu: (shards) =>
-      widthOf(shards) < membership.replicaSets.length && cpu.isSaturated(env.clock.nowMs()),
+    entrySpacingMs: (shards) =>
+      widthOf(shards) < membership.replicaSets.length ? spacing.spacingMs(env.clock.nowMs()) : 0,
     timings: services.timings,
     workLimits: services.workLimits,
     engine,

@@ -640,11 +640,11 @@ test("a leader removes itself if all remaining voters decline to lead and would 
 
 describe("while an entry waits for its commit, later writes", () => {
   /** Sends three writes in separate turns, while the followers take `syncMs` to store the first. */
-  async function writeThree(mustSaveCpu: boolean, syncMs: number) {
+  async function writeThree(spacingMs: number, syncMs: number) {
     const hosts = new Hosts(3);
     const leader = await hosts.leaderOf(1);
     await hosts.pass(200);
-    leader.mustSaveCpu = mustSaveCpu;
+    leader.entrySpacingMs = spacingMs;
     for (const member of hosts.members.values()) if (member !== leader) member.syncMs = syncMs;
     const lastIndex = () => leader.host.replicas[1]!.status().lastIndex;
     const before = lastIndex();
@@ -658,10 +658,10 @@ describe("while an entry waits for its commit, later writes", () => {
   }
 
   test.each([
-    ["get entries of their own", false, 3],
-    ["share one entry if the node must save CPU time", true, 2],
-  ])("%s", async (_name, mustSaveCpu, expected) => {
-    const { hosts, writes, startMs, entries } = await writeThree(mustSaveCpu, 1);
+    ["get entries of their own", 0, 3],
+    ["share one entry on a saturated node", 2, 2],
+  ])("%s", async (_name, spacingMs, expected) => {
+    const { hosts, writes, startMs, entries } = await writeThree(spacingMs, 1);
     await hosts.clock.until(() => writes.every(({ answer }) => answer !== undefined));
     expect(writes.map(outcome)).toEqual(["boolean", "boolean", "boolean"]);
     expect(entries()).toBe(expected);
@@ -669,7 +669,7 @@ describe("while an entry waits for its commit, later writes", () => {
   });
 
   test("wait for at most a tick if the commit is slow", async () => {
-    const { hosts, entries } = await writeThree(true, 200);
+    const { hosts, entries } = await writeThree(2, 200);
     expect(entries()).toBe(1);
     await hosts.pass(TIMINGS.tickMs + 2);
     expect(entries()).toBe(2);

@@ -74,8 +74,8 @@ export interface HostDependencies {
    * clock, this is false for at most a second, and writes wait.
    */
   readonly isTimeSettled: () => boolean;
-  /** Whether the group of these shards should make fewer and larger entries, to save CPU time. */
-  readonly mustSaveCpu: (shards: ShardRange) => boolean;
+  /** The current spacing for the group of these shards; see `entry-spacing.ts`. */
+  readonly entrySpacingMs: (shards: ShardRange) => number;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
@@ -104,8 +104,6 @@ export interface HostDependencies {
 
 /** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
-/** On a saturated node, writes wait for the commit of their group's last entry while that is this young. */
-const ENTRY_SPACING_MS = 2;
 /** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
@@ -502,14 +500,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.pacer.update();
   }
 
-  /**
-   * Each entry costs CPU time on every replica, however few writes it has. When many groups share the writes,
-   * their small entries can use up the CPU. The followers' replies wake the replica again.
-   */
+  /** Whether the queued writes wait for the last entry's commit. The followers' replies wake the replica. */
   #holdsWrites(replica: Replica): boolean {
-    const { env, mustSaveCpu } = this.#deps;
-    if (!replica.hasQueuedWrites || replica.space === undefined) return false;
-    return replica.awaitsCommit(env.clock.nowMs() - ENTRY_SPACING_MS) && mustSaveCpu(replica.shards);
+    const proposedAtMs = replica.uncommittedSinceMs;
+    if (proposedAtMs === undefined || !replica.hasQueuedWrites || replica.space === undefined) return false;
+    return this.#deps.env.clock.nowMs() - proposedAtMs < this.#deps.entrySpacingMs(replica.shards);
   }
 
   /**

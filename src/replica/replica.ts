@@ -864,9 +864,9 @@ export class Replica {
     if (this.#core.lastIndex !== lastIndex) this.#proposedAtMs = this.#deps.clock.nowMs();
   }
 
-  /** Whether writes that this node proposed after `sinceMs` are not committed yet. */
-  awaitsCommit(sinceMs: number): boolean {
-    return this.#proposedAtMs > sinceMs && this.#core.commitIndex < this.#core.lastIndex;
+  /** When this node last proposed queued writes, or `undefined` if its whole log is committed. */
+  get uncommittedSinceMs(): number | undefined {
+    return this.#core.commitIndex < this.#core.lastIndex ? this.#proposedAtMs : undefined;
   }
 
   #submitReads(): void {

@@ -141,7 +141,7 @@ export class Member {
   readonly fatal: Error[] = [];
   /** The duration of a sync of its disk. */
   syncMs = 0;
-  mustSaveCpu = false;
+  entrySpacingMs = 0;
   onMaintenance = (): void => {};
   /** Builds a replica of a group from this member's disk. `members`: the initial members of a new group. */
   readonly build: (group: number, members: Configuration, meta?: GroupMeta) => Replica;
@@ -166,7 +166,7 @@ export class Member {
       self: id,
       mayTakePart: () => true,
       isTimeSettled: () => true,
-      mustSaveCpu: () => this.mustSaveCpu,
+      entrySpacingMs: () => this.entrySpacingMs,
       desiredMembers: () => hosts.desired,
       leaderPreference: () => hosts.prefers,
       timings: TIMINGS,
