@@ -2,14 +2,15 @@
 import { expect, test } from "bun:test";
 import { testSeed } from "../../test/support/seed.ts";
 import { EVENT_NAMES, perEvent } from "./events.ts";
-import { Model } from "./model.ts";
+import type { LoadName } from "./loads.ts";
+import { Model, type ModelOptions } from "./model.ts";
 import PRICES from "./prices.json";
 import { RealNodes } from "./real-nodes.ts";
 import { measure, rateOf, workPerRequest } from "./testbed.ts";
 
 const seed = testSeed("scale");
 
-async function run(load, options) {
+async function run(load: LoadName, options: Partial<ModelOptions> = {}) {
   using model = await Model.start({ prices: PRICES, networkMs: 0.1, nodes: 3, seed, ...options });
   return await measure(model, { load, clientsPerNode: 48, warmUpMs: 40, durationMs: 60 });
 }
@@ -38,7 +39,7 @@ test("nine nodes serve twice as many Sentinel clients as three, unless all are s
 test("a real node counts its work", async () => {
   await using node = await RealNodes.start(1);
   await measure(node, { load: "spread-GET", clientsPerNode: 1, warmUpMs: 0, durationMs: 0 });
-  const [{ events, cpuMicros }] = await node.work();
+  const { events, cpuMicros } = (await node.work())[0]!;
   // The load first writes each of its keys.
   expect(events.mutation).toBe(10_000);
   expect(Math.min(events.socketRead, events.socketWrite, events.sync, cpuMicros)).toBeGreaterThan(0);

@@ -29,7 +29,7 @@ test("there is no spacing while the times are unknown, or after a pause in the l
 
 test.if(process.platform === "linux")("the system counts the time in which this thread runs", () => {
   const clock = systemClock();
-  const before = systemUsage.threadTimes();
-  for (const endMs = clock.cpuMs() + 50; clock.cpuMs() < endMs; );
-  expect(systemUsage.threadTimes().runningMs - before.runningMs).toBeGreaterThan(30);
+  const before = systemUsage.threadTimes()!;
+  for (const endMs = clock.cpuMs!() + 50; clock.cpuMs!() < endMs; );
+  expect(systemUsage.threadTimes()!.runningMs - before.runningMs).toBeGreaterThan(30);
 });
