@@ -71,3 +71,26 @@ test("+switch-master waits for a lasting master, and skips clients that have rec
   expect(early).toEqual(["+switch-master jobs host 1 host 2", "+switch-master asked host 1 host 2"]);
   expect(late).toEqual([]);
 });
+
+test("a burst of questions does not visit each waiting subscriber for each question", () => {
+  const subscriptions = new Subscriptions(workMeter());
+  const events = new SentinelEvents({ nowMs: () => 0 }, subscriptions, ["jobs"]);
+  let visits = 0;
+  subscriptions.add("channels", utf8("+switch-master"), {
+    get identity() {
+      visits++;
+      return { user: undefined, client: "10.0.0.1:50000" };
+    },
+    protocolVersion: 2,
+    push() {},
+    connection: { disconnect() {} },
+  });
+  const view = { master: undefined, isElecting: false, available: members, replicas: [], members, epoch: 1 };
+  const moved = { ...view, masters: [members[1]!], doubted: new Set([members[1]!.id]) };
+  events.observe({ ...view, masters: [members[0]!] });
+  events.observe(moved);
+  expect(visits).toBeGreaterThan(0);
+  visits = 0;
+  for (let i = 0; i < 100; i++) events.observe(moved);
+  expect(visits).toBe(0);
+});

@@ -12,6 +12,11 @@ import type { SentinelView } from "./sentinel-view.ts";
  * by themselves meanwhile. ioredis closes for good if the event arrives while it is asking for the master.
  */
 const SWITCH_DELAY_MS = 1_000;
+/**
+ * The shortest time between two reviews of the pending switches. Each question brings a view, and after a
+ * failover, thousands of clients ask while as many switches are pending.
+ */
+const REVIEW_MS = 10;
 /** The maximum number of names from clients for which events are published. */
 const ASKED_NAMES_MAX = 64;
 /** The fields of an event are separated by spaces. */
@@ -38,6 +43,7 @@ export class SentinelEvents {
    */
   readonly #mayUse = new WeakMap<Subscriber, readonly TopologyNode[]>();
   readonly #switches = new Map<Subscriber, PendingSwitch>();
+  #reviewedMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "nowMs">, subscriptions: Subscriptions, listedNames: readonly string[]) {
     this.#clock = clock;
@@ -111,8 +117,10 @@ export class SentinelEvents {
   }
 
   #publishSwitches(masters: readonly TopologyNode[], view: SentinelView): void {
-    const doubted = masters.filter(({ id }) => view.doubted?.has(id));
     const nowMs = this.#clock.nowMs();
+    if (this.#switches.size === 0 || nowMs - this.#reviewedMs < REVIEW_MS) return;
+    this.#reviewedMs = nowMs;
+    const doubted = masters.filter(({ id }) => view.doubted?.has(id));
     const moves = new Map<Subscriber, string>();
     for (const [subscriber, pending] of this.#switches) {
       // The delay begins when the subscriber's questions are answered.
