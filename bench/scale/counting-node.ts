@@ -33,7 +33,11 @@ const env: Env = {
 countCalls(count);
 countSystemCalls(env, count);
 process.on("SIGUSR2", () => {
-  const work: Work = { events, cpuMicros: env.clock.cpuMs!() * 1000 };
+  const work: Work = {
+    events,
+    cpuMicros: env.clock.cpuMs!() * 1000,
+    waitingMicros: (systemUsage.threadTimes()?.waitingMs ?? 0) * 1000,
+  };
   console.log(JSON.stringify(work));
 });
 process.stdin.on("end", () => process.exit(0)).resume();

@@ -12,7 +12,7 @@ const RIDGE = 0.05;
  * The prices of the events that best explain the CPU time of the samples: a ridge regression on the relative
  * errors, in which no price is negative. The method is coordinate descent on the normal equations.
  */
-export function fitPrices(samples: readonly Work[]): PerEvent {
+export function fitPrices(samples: readonly Pick<Work, "events" | "cpuMicros">[]): PerEvent {
   // Each row is divided by its CPU time, so its expected cost is 1.
   const rows = samples.map(({ events, cpuMicros }) => EVENT_NAMES.map((event) => events[event] / cpuMicros));
   const products = EVENT_NAMES.map((_, i) =>

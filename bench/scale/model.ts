@@ -6,7 +6,7 @@
  * Clients, flushes and compactions cost nothing, as if they had cores of their own. The model has no garbage
  * collection pauses, and no limit on the bandwidth of disks and the network.
  */
-import type { Background, Env, FileHandle, Log } from "../../src/env/env.ts";
+import type { Background, Env, FileHandle, Log, ThreadTimes } from "../../src/env/env.ts";
 import { type Address, formatAddress } from "../../src/lib/address.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { parseNodeConfig } from "../../src/node/command-line/node-arguments.ts";
@@ -18,7 +18,7 @@ import { type Count, countCalls, countSystemCalls, type PerEvent, perEvent } fro
 import type { ClientEnv, LoadName } from "./loads.ts";
 import { Machine, Timeline } from "./machine.ts";
 import { Network } from "./network.ts";
-import { costOf, type Measurement, measure, type Testbed, type Work } from "./testbed.ts";
+import { type Measurement, measure, type Testbed, type Work } from "./testbed.ts";
 
 export interface Prices {
   /** The CPU time of the main thread. */
@@ -34,6 +34,8 @@ export interface ModelOptions {
   readonly nodes: number;
   /** The number of separate clusters, each of `nodes` nodes. Default: 1. */
   readonly clusters?: number;
+  /** The part of a core that each node gets. Default: 1. */
+  readonly coreShare?: number;
   /** Further flags of each node. */
   readonly flags?: readonly string[];
   readonly seed: number;
@@ -55,7 +57,13 @@ export async function measureModel(
   clientsPerNode: number,
 ): Promise<Measurement> {
   using model = await Model.start(options);
-  return await measure(model, { load, clientsPerNode, warmUpMs: WARM_UP_MS, durationMs: DURATION_MS });
+  const share = options.coreShare ?? 1;
+  return await measure(model, {
+    load,
+    clientsPerNode,
+    warmUpMs: WARM_UP_MS / share,
+    durationMs: DURATION_MS / share,
+  });
 }
 
 export class Model implements Testbed, Disposable {
@@ -129,11 +137,15 @@ export class Model implements Testbed, Disposable {
   }
 
   async work(): Promise<readonly Work[]> {
-    const { cpuMicros } = this.#options.prices;
-    return [...this.#events.values()].map((events) => ({
-      events: { ...events },
-      cpuMicros: costOf(events, cpuMicros),
-    }));
+    return [...this.#events].map(([machine, events]) => {
+      const { runningMs, waitingMs } = this.#timesOf(machine!);
+      return { events: { ...events }, cpuMicros: runningMs * 1000, waitingMicros: waitingMs * 1000 };
+    });
+  }
+
+  #timesOf({ busyMs }: Machine): ThreadTimes {
+    const runningMs = busyMs * (this.#options.coreShare ?? 1);
+    return { runningMs, waitingMs: busyMs - runningMs };
   }
 
   readonly #charge: Count = (event, times = 1) => {
@@ -141,7 +153,8 @@ export class Model implements Testbed, Disposable {
     const events = this.#events.get(machine);
     if (events === undefined) return;
     events[event] += times;
-    machine!.pay((times * this.#options.prices.cpuMicros[event]) / 1000);
+    const { prices, coreShare = 1 } = this.#options;
+    machine!.pay((times * prices.cpuMicros[event]) / 1000 / coreShare);
   };
 
   async #startNode(nodes: readonly Address[], index: number): Promise<void> {
@@ -173,8 +186,8 @@ export class Model implements Testbed, Disposable {
       log: QUIET,
       memoryUse: () => ({ residentBytes: 0, heapBytes: 0 }),
       usage: {
-        cpuSeconds: () => machine.busyMs / 1000,
-        threadTimes: () => ({ runningMs: machine.busyMs, waitingMs: 0 }),
+        cpuSeconds: () => this.#timesOf(machine).runningMs / 1000,
+        threadTimes: () => this.#timesOf(machine),
         diskSpace: () => undefined,
       },
     };

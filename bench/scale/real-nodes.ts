@@ -17,9 +17,14 @@ export class RealNodes implements Testbed, AsyncDisposable {
   readonly #servers: FlotillaServers;
   readonly #clients: ClientEnv = { clock: systemClock(), transport: bunTransport(), random: systemRandom() };
 
-  static async start(nodes: number, flags: readonly string[] = []): Promise<RealNodes> {
+  /** `wrapper`: a command that replaces itself with that of each node. */
+  static async start(
+    nodes: number,
+    flags: readonly string[] = [],
+    wrapper: readonly string[] = [],
+  ): Promise<RealNodes> {
     return new RealNodes(
-      await startFlotilla(nodes, { main: join(import.meta.dir, "counting-node.ts"), flags }),
+      await startFlotilla(nodes, { main: join(import.meta.dir, "counting-node.ts"), flags, wrapper }),
     );
   }
 

@@ -7,6 +7,8 @@ import { type ClientEnv, Load, type LoadName } from "./loads.ts";
 export interface Work {
   readonly events: PerEvent;
   readonly cpuMicros: number;
+  /** How long the thread has waited for a core. */
+  readonly waitingMicros: number;
 }
 
 export interface Testbed {
@@ -55,9 +57,10 @@ export async function measure(testbed: Testbed, run: Run): Promise<Measurement> 
   return {
     requests: after.requests - before.requests,
     durationMs: after.durationMs - before.durationMs,
-    nodes: after.nodes.map(({ events, cpuMicros }, node) => ({
+    nodes: after.nodes.map(({ events, cpuMicros, waitingMicros }, node) => ({
       events: perEvent((event) => events[event] - before.nodes[node]!.events[event]),
       cpuMicros: cpuMicros - before.nodes[node]!.cpuMicros,
+      waitingMicros: waitingMicros - before.nodes[node]!.waitingMicros,
     })),
   };
 }
@@ -71,6 +74,7 @@ export function workPerRequest({ requests, nodes }: Measurement): Work {
   return {
     events: perEvent((event) => sum(nodes.map(({ events }) => events[event])) / requests),
     cpuMicros: sum(nodes.map(({ cpuMicros }) => cpuMicros)) / requests,
+    waitingMicros: sum(nodes.map(({ waitingMicros }) => waitingMicros)) / requests,
   };
 }
 
