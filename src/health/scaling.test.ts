@@ -12,6 +12,7 @@ const IDLE: ClientLoad = {
   sentinelNamesLeader: false,
 };
 const BUSY = { perSecond: 9000, redisPerSecond: 9000, redisConnections: 40, oneHostPerSecond: 900 };
+const LEADER = { sentinelNamesLeader: true };
 
 /** A number is a node of an earlier version with so many clients, and `null` is a node that is down. */
 type Node = Partial<ClientLoad> | number | null;
@@ -43,16 +44,23 @@ test.each<[string, Parameters<typeof adviceFor>, string]>([
   ],
   [
     "the setting",
-    [[BUSY, {}, { sentinelNamesLeader: true }, {}]],
-    "n1: Restart n3 without --sentinel-master",
+    [[{ ...BUSY, ...LEADER }, LEADER, LEADER, LEADER]],
+    "n1: Restart n1, n2, n3, n4 without --sentinel-master",
   ],
   ["an upgrade", [[BUSY, 2, 0, {}], { featureLevel: 5 }], "n1: Finish the upgrade"],
 ])("the remedy for most clients on one node fits %s", (_, cluster, expected) => {
   expect(adviceFor(...cluster)).toEqual([expect.stringContaining(`note ${expected}`)]);
 });
 
+test("nodes with different values of --sentinel-master are reported", () => {
+  expect(adviceFor([LEADER, LEADER, {}, null])).toEqual([
+    expect.stringContaining("note n3: Restart the nodes with the same"),
+  ]);
+});
+
 test.each<[string, Parameters<typeof adviceFor>]>([
   ["an idle cluster", [[{}, {}, {}, {}]]],
+  ["older nodes beside nodes that name the leader", [[LEADER, LEADER, 0, 0], { featureLevel: 5 }]],
   ["spread clients", [[BUSY, BUSY, {}, {}]]],
   ["three nodes", [[BUSY, {}, {}]]],
   ["one group with spares", [[BUSY, {}, {}, {}, {}], { groups: 1 }]],

@@ -27,7 +27,7 @@ const MANY_STEPS = 1000;
 const GROUPS_NAMED_MAX = 3;
 const PREFIXES_NAMED_MAX = 3;
 export const SEE_SCALING = "See docs/scaling.md.";
-const KEEP_TOGETHER = `give the keys of a step the same {hash tag}, or use a database from 1 to 15. For job queues, use a prefix such as {bull}, or better a tag for each queue. ${SEE_SCALING}`;
+const KEEP_TOGETHER = `give the keys of a step the same {hash tag}, or use a database from 1 to 15. Many tags spread over the groups, whereas one database stays in one. So give each job queue its own tag, as in {mail}. ${SEE_SCALING}`;
 
 /** Whether a transaction has needed the coordinator, as far as the nodes that respond know. */
 export function hasCoordinator({ nodes, shards }: Pick<ClusterStatus, "nodes" | "shards">): boolean {
