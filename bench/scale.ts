@@ -61,7 +61,7 @@ program
   .description("Measure the prices on real nodes, and print them as JSON.")
   .action(price);
 program.command("check").description("Compare the model with three and nine real nodes.").action(check);
-await program.parseAsync();
+await program.parseAsync().catch((error: Error) => program.error(error.message));
 
 async function predict({ nodes: sizes, loads, clients, events, chart }: Options): Promise<void> {
   const options = await modelOptions();
