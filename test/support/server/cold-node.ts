@@ -4,8 +4,11 @@ import type { DiskReads } from "../../../src/storage/table/disk-reads.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "./memory-node.ts";
 import { pushableClock } from "./pushable-clock.ts";
 
-/** Each entry gets a block of its own, and the engine caches none. */
-const UNCACHED = { blockBytes: 16, blockCacheBytes: 1 };
+/**
+ * Each entry gets a block of its own, and the engine caches none. No garbage survey runs during a test,
+ * because its reads would fill the page cache at a random moment.
+ */
+const UNCACHED = { blockBytes: 16, blockCacheBytes: 1, garbageDelayMs: 3_600_000 };
 
 export async function startColdNodes(count: number, options: MemoryNodeOptions = {}): Promise<ColdNode[]> {
   // A request whose runs cost much CPU time reads synchronously. Unless the test gives a clock, that must not
