@@ -21,7 +21,7 @@ export function list(items: readonly string[]): string {
 
 /** Escapes a text from the code, such as a help text. Code spans in it stay code spans. */
 export function text(plain: string): string {
-  return plain.replaceAll(/`[^`\n]+`|[\\`*<]|\](?=\()|(?<!\w)_|_(?!\w)/g, (found) =>
+  return plain.replaceAll(/`[^`\n]+`|[\\`*<]|\](?=\()|(?<![a-zA-Z\d])_|_(?![a-zA-Z\d])/g, (found) =>
     found.length === 1 ? `\\${found}` : found,
   );
 }
