@@ -10,8 +10,9 @@ import { ByteWriter } from "../protocol/cbor.ts";
 import { encodeObject } from "../protocol/cbor-object.ts";
 import { encodeResponse } from "../protocol/client/response-codec.ts";
 import { SHARDS_MAX } from "../protocol/limits.ts";
-import { placeGroups, VIRTUAL_NODES } from "../src/placement/place-groups.ts";
+import { placeGroups } from "../src/placement/place-groups.ts";
 import { neededMoves, type PlanNode } from "../src/placement/plan.ts";
+import { DEFAULT_VIRTUAL_NODES } from "../src/settings/config.ts";
 import {
   createdSpread,
   grownSpreads,
@@ -48,7 +49,7 @@ const options = new Command("bench:placement")
     rounds: number;
   }>();
 const { shards, replicas, zones, rounds } = options;
-const ring = { virtualNodes: VIRTUAL_NODES, replicas };
+const ring = { virtualNodes: DEFAULT_VIRTUAL_NODES, replicas };
 
 /** The milliseconds of the fastest round. */
 function timed(run: () => unknown): number {
@@ -145,6 +146,6 @@ function describe({ stored, led }: Spread): string {
   return `data ${relative(Math.min, stored)}..${relative(Math.max, stored)}, leaders ${relative(Math.max, led)}`;
 }
 
-console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${VIRTUAL_NODES} virtual nodes`);
+console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${DEFAULT_VIRTUAL_NODES} virtual nodes`);
 if (options.spread) printSpreads(options.nodes ?? Array.from({ length: 27 }, (_, at) => 4 + at));
 else printCosts(options.nodes ?? [3, 5, 10, 30, 100, 300]);

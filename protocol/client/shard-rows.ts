@@ -5,6 +5,14 @@
 
 import { type ShardRange, shardRange, shardsIn, widthOf } from "../shard-range.ts";
 
+/** The number that stands for the system group in a status. */
+export const SYSTEM_SHARD = -1;
+
+/**
+ * A reachable replica that lags by fewer entries than this catches up within moments, and counts as current.
+ */
+export const LAG_ENTRIES_MAX = 1000;
+
 export interface ShardRow {
   readonly shard: number;
   /** All shards of the Raft group. Missing if the group serves only this shard, and for the system group. */

@@ -7,7 +7,7 @@
  * parent that missed its split.
  */
 
-import { rangeOf, type ShardRow, shardRow } from "../../protocol/client/shard-rows.ts";
+import { rangeOf, type ShardRow, SYSTEM_SHARD, shardRow } from "../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, ShardStatus } from "../../protocol/messages.ts";
 import { shardsIn } from "../../protocol/shard-range.ts";
@@ -50,8 +50,6 @@ interface Survivor {
   readonly address: string;
   readonly replica: ShardStatus;
 }
-
-const SYSTEM_SHARD = -1;
 
 export const SPLIT_UNFINISHED =
   "the surviving nodes have not finished a split yet. Try again in a few seconds.";

@@ -76,8 +76,8 @@ export interface RunnerOptions {
   readonly login: ConnectionOptions["login"];
 }
 
-const BACKOFF_FIRST_MS = 5;
-const BACKOFF_MAX_MS = 250;
+export const BACKOFF_FIRST_MS = 5;
+export const BACKOFF_MAX_MS = 250;
 /**
  * While the client knows no leader, a few requests retry to find one. The other requests wait for the result,
  * at most this long. Then they retry too, in case a node can forward them.

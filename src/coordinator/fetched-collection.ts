@@ -1,11 +1,11 @@
 import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
 import { lockHashOf } from "../../protocol/log/batch-commands.ts";
 import { headerBytesOf, pageBytesOf, usageOf } from "../data/collection-header.ts";
+import { TREE_PAGE_BYTES } from "../data/tree/balance.ts";
 import { type PageReference, referencesIn } from "../data/tree/references.ts";
 
 type PageNeed = Extract<Need, { kind: "page" }>;
 
-const TREE_PAGE_BYTES = 2048;
 /** The read-ahead of the second round with a miss. It grows by `GROWTH` with each further one. */
 const READ_AHEAD_BYTES = 16 * 1024;
 const GROWTH = 4;

@@ -19,7 +19,11 @@ import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { loggedBytesOf } from "../replica/write/compact-mutations.ts";
 import { needsRoom } from "../replica/write/group-write.ts";
 import { Overlay } from "../replica/write/overlay.ts";
-import { WriteTransaction } from "../replica/write/write-transaction.ts";
+import {
+  FULL_EDITED_BYTES,
+  FULL_LOGGED_BYTES,
+  WriteTransaction,
+} from "../replica/write/write-transaction.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { FetchedKeys } from "./fetched-keys.ts";
 import { Misses } from "./misses.ts";
@@ -70,9 +74,6 @@ interface Steps {
   end: number;
 }
 
-/** A batch takes no more requests once it logs this many bytes, or edits values of this total size. */
-const FULL_LOGGED_BYTES = 512 * 1024;
-const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /** An upper bound on the bytes that encoding adds to a mutation's key and value. */
 const MUTATION_BYTES = 80;
 /**

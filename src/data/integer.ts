@@ -2,7 +2,7 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 const DIGITS_MAX = 19;
 /** A `number` holds every integer of this many digits exactly. */
-const SAFE_DIGITS = 15;
+export const SAFE_DIGITS = 15;
 
 /**
  * Parses a decimal 64-bit integer as strictly as Redis: no spaces, plus sign, leading zeros or `-0`.

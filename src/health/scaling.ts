@@ -14,9 +14,16 @@ import { checkCoordinatorLimit, SEE_SCALING } from "./transactions.ts";
 /** A node serves a lower load with ease, and a few connections cannot spread evenly. */
 const REQUESTS_PER_SECOND_MIN = 1000;
 const CONNECTIONS_MIN = 10;
+/** A cluster of up to this many nodes is small, however few replicas it has. */
+const SMALL_CLUSTER_NODES = 3;
 
 export function checkScaling(cluster: ClusterStatus): readonly Finding[] {
   return [...checkClientSpread(cluster), ...checkCoordinatorLimit(cluster)];
+}
+
+/** In a small cluster, Sentinel sends all clients to one node on purpose. In any other, it spreads them. */
+export function isSmallCluster(members: number, replicas: number, groups: number): boolean {
+  return members <= Math.max(SMALL_CLUSTER_NODES, replicas) || groups < 2;
 }
 
 /**
@@ -26,8 +33,7 @@ export function checkScaling(cluster: ClusterStatus): readonly Finding[] {
 function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
   const members = cluster.nodes.filter(({ standing }) => standing === "member");
   const { redundancy, shards } = cluster;
-  // In a small cluster, Sentinel sends all clients to one node on purpose.
-  if (members.length <= Math.max(3, redundancy?.replicas ?? 0) || onePerGroup(shards).length < 2) return;
+  if (isSmallCluster(members.length, redundancy?.replicas ?? 0, onePerGroup(shards).length)) return;
   const running = cluster.nodes.flatMap(({ status }) => status ?? []);
   yield* checkSentinelSettings(running);
   const total = running.reduce((sum, { clients }) => sum + (clients?.perSecond ?? 0), 0);

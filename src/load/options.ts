@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError, Option } from "commander";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { addConnectionOptions, type ConnectionSettings } from "../cli/connection-options.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
@@ -31,7 +32,6 @@ export interface LoadOptions extends DriverOptions {
 export const CLIENTS_MAX = 65_536;
 const KEY_PREFIX_BYTES_MAX = 1024;
 const KEYS_MAX = 50_000_000;
-const VALUE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
  * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has

@@ -2,6 +2,7 @@ import { featuresAt } from "../../protocol/features.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { withoutReplaced } from "../health/replacements.ts";
+import { isSmallCluster } from "../health/scaling.ts";
 import type { Peers } from "../peers/peers.ts";
 import type { SpreadOptions } from "../server/redis/sentinel/spread.ts";
 import type { NodeConfig } from "../settings/config.ts";
@@ -14,9 +15,6 @@ interface SpreadingNode {
   readonly peers: Peers;
   readonly components: Components | undefined;
 }
-
-/** A cluster of up to this many nodes keeps its Sentinel clients on one node, however few replicas it has. */
-const SMALL_CLUSTER_NODES = 3;
 
 /** Connects the spreading of Sentinel clients to the node's metadata, readiness and peers. */
 export function spreadOptions(node: SpreadingNode): SpreadOptions {
@@ -44,9 +42,9 @@ function spreadsClients({ metadata, appliedMetadata }: Membership): boolean {
     .filter(([, { state }]) => state === "member")
     .map(([id, { replaces }]) => ({ id, replaces }));
   const nodes = withoutReplaced(members).length;
-  if (nodes <= SMALL_CLUSTER_NODES) return false;
   // A restarted node knows the groups only when it has replayed its log, and must not name the leader
   // meanwhile. If the other nodes do not spread, none of them announces itself, and the leader is named.
-  if (appliedMetadata === undefined || appliedMetadata.version < metadata.version) return true;
-  return groupsOf(metadata.shards).length > 1 && nodes > currentSettings(metadata).replicas;
+  if (appliedMetadata === undefined || appliedMetadata.version < metadata.version)
+    return !isSmallCluster(nodes, 1, Number.POSITIVE_INFINITY);
+  return !isSmallCluster(nodes, currentSettings(metadata).replicas, groupsOf(metadata.shards).length);
 }

@@ -5,7 +5,7 @@ import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/c
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { HELLO_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { decodeGossip, encodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
@@ -26,7 +26,7 @@ import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
-import { checkHello, expectHello, HELLO_BYTES_MAX } from "./peer-hello.ts";
+import { checkHello, expectHello } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";

@@ -6,12 +6,6 @@ import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Encryption } from "../env/env.ts";
 import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 
-/**
- * The maximum number of bytes of a hello: enough for the ids of a few hundred members. A connection may send
- * no more before it is admitted.
- */
-export const HELLO_BYTES_MAX = 64 * 1024;
-
 /** Decodes the hello, which must be the first frame. Throws `ProtocolError`. */
 export function expectHello(frame: Frame): PeerHello {
   if (frame.type !== PEER_TYPES.hello) {

@@ -31,8 +31,6 @@ export interface RingOptions {
   readonly widths?: readonly number[];
 }
 
-export const VIRTUAL_NODES = 150;
-
 /**
  * The replica sets of `groupCount` groups, by group index. `previous` are the current sets, which may name
  * former nodes. The result differs from them as little as possible, and using the result as `previous`

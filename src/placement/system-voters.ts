@@ -11,6 +11,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { FailureDomains } from "./failure-domains.ts";
 import { byId, isEligible, type PlacementNode } from "./placement-node.ts";
 
+/** The maximum number of voters of the system group. */
 export const SYSTEM_VOTERS_MAX = 5;
 
 /**

@@ -1,4 +1,4 @@
-import { shardRow } from "../../protocol/client/shard-rows.ts";
+import { SYSTEM_SHARD, shardRow } from "../../protocol/client/shard-rows.ts";
 import { indexPlus, type LogIndex, logIndex, type NodeId } from "../../protocol/ids.ts";
 import type { GroupLogStatus, ShardStatus } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
@@ -13,7 +13,7 @@ export function shardStatus(
 ): ShardStatus {
   return {
     ...status.membership.configuration,
-    ...(shards === undefined ? { shard: -1 } : shardRow(shards)),
+    ...(shards === undefined ? { shard: SYSTEM_SHARD } : shardRow(shards)),
     role: status.role,
     leader: status.leader ?? null,
     term: status.term,

@@ -1,6 +1,7 @@
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { decodeMutation, encodeMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import { JobError } from "../../transfer/job.ts";
 import { SendWindow } from "./send-window.ts";
 import type { RestoreTarget } from "./target.ts";
@@ -23,8 +24,6 @@ interface GroupStream {
 const REQUEST_BYTES = 256 * 1024;
 /** For the requests in flight, and again for the unsent mutations of all groups. */
 const WINDOW_BYTES = 4 * 1024 * 1024;
-/** The leader logs an edited page whole. */
-const PAGE_BYTES = 2048;
 
 /**
  * Sends mutations to the groups of their shards. Requests are pipelined, and each group applies its mutations
@@ -59,8 +58,8 @@ export class MutationSender {
       throw new JobError("DAMAGED", `the backup has keys of an unknown shard ${mutation.shard}`);
     const before = group.writer.length;
     encodeMutation(group.writer, mutation);
-    const bytes =
-      mutation.kind === "editPage" ? PAGE_BYTES + group.writer.length - before : group.writer.length - before;
+    // The leader logs an edited page whole.
+    const bytes = group.writer.length - before + (mutation.kind === "editPage" ? TREE_PAGE_BYTES : 0);
     group.added++;
     group.loggedBytes += bytes;
     this.#unsentBytes += bytes;

@@ -22,7 +22,13 @@ import { parseAddress } from "../../lib/address.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { KEYSPACES, PONG } from "../answers.ts";
 import { FlotillaError, type Outcome, outcomeInWords } from "../errors.ts";
-import type { ClientEnv, RequestRunner, RunnerOptions } from "../request-runner.ts";
+import {
+  BACKOFF_FIRST_MS,
+  BACKOFF_MAX_MS,
+  type ClientEnv,
+  type RequestRunner,
+  type RunnerOptions,
+} from "../request-runner.ts";
 import type { Attempt, Delivery, RedisConnection, RedisListener } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
 
@@ -43,8 +49,6 @@ export interface Route {
 /** `expired` and `aborted` end the call; `wasSent` tells whether the command may still run. */
 type Result = Delivery | { readonly kind: "expired" | "aborted"; readonly wasSent: boolean };
 
-const BACKOFF_FIRST_MS = 5;
-const BACKOFF_MAX_MS = 250;
 const MOVED = /^MOVED \d+ (.+):(\d+)$/;
 
 export class CommandRunner {

@@ -12,6 +12,7 @@ import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messag
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { howToEndReplacement } from "../../health/replacements.ts";
+import { SYSTEM_VOTERS_MAX } from "../../placement/system-voters.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import {
@@ -25,7 +26,6 @@ import {
   type ReplicaSet,
   replacedBy,
   replicaNodesOf,
-  SYSTEM_VOTERS_MAX,
   type SystemCommand,
 } from "../system/cluster-metadata.ts";
 import type { Bootstrap } from "./bootstrap.ts";

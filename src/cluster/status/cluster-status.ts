@@ -1,5 +1,5 @@
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
-import { shardRow } from "../../../protocol/client/shard-rows.ts";
+import { SYSTEM_SHARD, shardRow } from "../../../protocol/client/shard-rows.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type {
@@ -19,8 +19,6 @@ import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
 import { isReplicaNode, learnersOf, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 
-/** The number of the system group in the status of a node. */
-const SYSTEM_SHARD = -1;
 const LEAVING = errorResponse("UNAVAILABLE", "this node was removed from the cluster; ask another node");
 
 export type GroupPlacement = GroupReplicas & Pick<ReplicaSet, "shards">;

@@ -1,3 +1,4 @@
+import { LAG_ENTRIES_MAX } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { Redundancy, ShardStatus } from "../../../protocol/messages.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -12,9 +13,6 @@ export interface GroupView {
   /** The nodes that have answered for their replica, and where its log ends. */
   readonly holders: ReadonlyMap<NodeId, number>;
 }
-
-/** A replica that the leader hears and that is less behind than this catches up within moments. */
-const LAG_ENTRIES_MAX = 1000;
 
 /**
  * `shards`: by shard; the shards of a group share one object. `system`: the system group, which has a number

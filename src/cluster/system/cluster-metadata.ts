@@ -22,6 +22,7 @@ import {
 } from "../../../protocol/requirements.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import { howToEndReplacement } from "../../health/replacements.ts";
+import { SYSTEM_VOTERS_MAX } from "../../placement/system-voters.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import type { SplitRequest } from "../../replica/split/split-proposer.ts";
 import {
@@ -229,8 +230,6 @@ export interface ReplicaChange {
 
 /** The maximum number of node names that a cluster ever uses, including those of removed nodes. */
 export const NAMES_MAX = 8192;
-/** The maximum number of voters of the system group. */
-export const SYSTEM_VOTERS_MAX = 5;
 const ADDRESS_CHARACTERS_MAX = 262;
 
 /** Why a command is invalid, or `undefined`. Outdated parts of a command are ignored, and no fault. */

@@ -4,7 +4,7 @@
  */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { rangeOf } from "../../../protocol/client/shard-rows.ts";
+import { LAG_ENTRIES_MAX, rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { bytes, duration } from "../../health/figures.ts";
@@ -19,8 +19,6 @@ type Move = ClusterStatus["moves"][number];
 const ROLES = ["leader", "follower", "learner", "behind", "joining", "leaving", "no leader", "down"] as const;
 type Role = (typeof ROLES)[number];
 
-/** The same threshold as for the cluster's redundancy. */
-const LAG_ENTRIES_MAX = 1000;
 const LABELED_GROUPS_MAX = 4;
 const SEPARATED_GROUPS_MAX = 128;
 

@@ -1,6 +1,7 @@
 /** The ids of stream entries. */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
+import { SAFE_DIGITS } from "../integer.ts";
 
 /**
  * Milliseconds and a sequence number as two big-endian u64, so ids sort as their bytes do. Never modified.
@@ -14,8 +15,6 @@ export const MAX_ID: StreamId = new Uint8Array(ID_BYTES).fill(0xff);
 
 const ID_TEXT = /^\s*\+?(\d+)(?:-\s*\+?(\d+))?$/;
 const ID_TEXT_BYTES_MAX = 127;
-/** Numbers with more digits may exceed 2^53. */
-const SAFE_DIGITS = 15;
 
 /** Parses `ms-sequence`, or `ms` with the sequence number of `fallback`. `undefined`: the text is invalid. */
 export function parseId(text: Uint8Array, fallback = MIN_ID): StreamId | undefined {

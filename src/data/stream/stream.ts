@@ -23,11 +23,11 @@ const STATE_BYTES = NUMBER_AT + 6;
 const NEW_STATE = new Uint8Array(STATE_BYTES);
 
 /**
- * Approximate trimming removes whole nodes, as in Redis. A node here is only a run of entries of about the
- * same size.
+ * The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`. Approximate trimming removes
+ * whole nodes, as in Redis. A node here is only a run of entries of about the same size.
  */
-const NODE_ENTRIES_MAX = 100;
-const NODE_BYTES_MAX = 4096;
+export const NODE_ENTRIES_MAX = 100;
+export const NODE_BYTES_MAX = 4096;
 /** `bytes` assumes pages that are three quarters full, but appending fills them. */
 const FULL_PAGE_FACTOR = 4 / 3;
 /**

@@ -13,7 +13,10 @@ export interface PageLimits {
   readonly items: number;
 }
 
-export const PAGE_LIMITS: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 128 };
+/** The size of a full leaf. Estimates of the cost of a page, such as that of rewriting it, use this size. */
+export const TREE_PAGE_BYTES = 2048;
+
+export const PAGE_LIMITS: PageLimits = { leafBytes: TREE_PAGE_BYTES, innerBytes: 1024, items: 128 };
 /**
  * A page that is at most a quarter full merges with a sibling, unless the merged page would be more than
  * three quarters full.

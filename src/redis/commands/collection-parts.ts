@@ -23,7 +23,7 @@ export const NOT_POSITIVE = "ERR value is out of range, must be positive";
 export const NOVALUES_NEEDS_HSCAN = "ERR NOVALUES option can only be used in HSCAN";
 /** The maximum number of elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
 const REPEATED_PICKS_MAX = 1_000_000;
-const SCAN_COUNT = 10;
+export const SCAN_COUNT = 10;
 /** A larger COUNT has the same effect, because a step of a scan is not interrupted. */
 const SCAN_COUNT_MAX = 10_000;
 

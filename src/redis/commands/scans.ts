@@ -16,7 +16,7 @@ import { MergedKeys } from "../scan/merged-keys.ts";
 import { randomKey } from "../scan/random-key.ts";
 import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
 import type { Scope, Translation } from "../translation.ts";
-import { NOVALUES_NEEDS_HSCAN } from "./collection-parts.ts";
+import { NOVALUES_NEEDS_HSCAN, SCAN_COUNT } from "./collection-parts.ts";
 
 export const SCAN_COMMANDS: readonly CommandRow[] = [
   {
@@ -76,8 +76,6 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     translate: (args, scope) => listRange(args, scope, 2, args[1]!, prefixEnd(args[1]!)),
   },
 ];
-
-const SCAN_COUNT = 10;
 
 function scan(args: Arguments, scope: Scope): Translation {
   const { cursors } = scope.node;

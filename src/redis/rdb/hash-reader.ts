@@ -15,7 +15,7 @@ import { bytesOf, listpackItems } from "./listpack.ts";
 import type { RdbInput } from "./primitives.ts";
 import { malformed, RDB_TYPE, type RdbField } from "./value.ts";
 
-const TIME_BYTES = 8;
+export const TIME_BYTES = 8;
 const VALKEY_NO_DEADLINE = -1;
 
 export function* fieldsWithDeadlines(

@@ -3,11 +3,11 @@
  * its own rule.
  */
 import { ID_BYTES } from "../../data/stream/id.ts";
+import { TIME_BYTES } from "./hash-reader.ts";
 import type { RdbInput } from "./primitives.ts";
 import { skipProducers } from "./stream-reader.ts";
 import { malformed, RDB_TYPE, RdbError } from "./value.ts";
 
-const TIME_BYTES = 8;
 /** The length bytes of a text score from here on stand for NaN and the infinities. */
 const SPECIAL_SCORES = 253;
 const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";

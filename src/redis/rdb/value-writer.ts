@@ -4,6 +4,7 @@
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { NODE_BYTES_MAX, NODE_ENTRIES_MAX } from "../../data/stream/stream.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Resumable } from "../command.ts";
 import { isDisputed } from "./listpack.ts";
@@ -16,10 +17,6 @@ export type RdbVersion = 10 | 11;
 
 /** The RDB version of Redis 7.4. */
 const VERSION_WITH_FIELD_DEADLINES = 12;
-
-/** The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`. */
-const NODE_ENTRIES_MAX = 100;
-const NODE_BYTES_MAX = 4096;
 
 type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 

@@ -1,4 +1,5 @@
 import { BufferPool } from "../../data/buffer-pool.ts";
+import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import { KeptPages } from "../../data/tree/kept-pages.ts";
 import type { Engine, WriteBatch } from "../../storage/engine.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
@@ -8,8 +9,6 @@ import { ResidentPages } from "./resident-pages.ts";
 export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
-/** The estimated number of bytes that a resident page adds to the memtable when it is written back. */
-const PAGE_BYTES = 2048;
 
 /**
  * The write buffer between the groups of a node and their shared engine. It batches the writes of applied
@@ -56,7 +55,7 @@ export class ApplyBuffer {
    * edits of a few cached pages would never fill the memtable, and the log would grow without bound.
    */
   get heldBytes(): number {
-    return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
+    return this.residentPages.count * TREE_PAGE_BYTES + this.absorbedBytes;
   }
 
   put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {

@@ -16,9 +16,9 @@ import { NO_EVENT } from "../../data/transaction.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { loggedBytesOf } from "./compact-mutations.ts";
 import type { Overlay } from "./overlay.ts";
+import { FULL_EDITED_BYTES } from "./write-transaction.ts";
 
 const FULL_LOGGED_BYTES = 1024 * 1024;
-const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /** What a mutation counts whose cost the leader does not know: it copies pages, or deletes a range. */
 const RANGE_BYTES = FULL_EDITED_BYTES / 16;
 const PAGE_NUMBER_END = 2 ** 48;

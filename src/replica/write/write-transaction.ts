@@ -25,6 +25,7 @@ import {
   type Settlement,
   type Transaction,
 } from "../../data/transaction.ts";
+import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
@@ -46,14 +47,13 @@ import type { StoredKeys } from "./stored-keys.ts";
  * The leader executes no further step of a pipeline once the pipeline has logged `FULL_LOGGED_BYTES`, or has
  * edited values with a total size of `FULL_EDITED_BYTES`.
  */
-const FULL_LOGGED_BYTES = 512 * 1024;
-const FULL_EDITED_BYTES = 16 * 1024 * 1024;
+export const FULL_LOGGED_BYTES = 512 * 1024;
+export const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /**
  * Limits the bytes of the pages that one transaction edits or copies, because each replica rewrites all those
  * pages without yielding to the event loop.
  */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
-const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
 const DELETED = "del";
 const ANY_ID = -1;
@@ -401,7 +401,7 @@ export class WriteTransaction implements Transaction {
   }
 
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void {
-    if (this.#isFirstWrite(shard, id, page)) this.#countPages(EDITED_PAGE_BYTES);
+    if (this.#isFirstWrite(shard, id, page)) this.#countPages(TREE_PAGE_BYTES);
     this.#log({ kind: "editPage", shard, keyspace: this.keyspace, id, page, splices });
   }
 

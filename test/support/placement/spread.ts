@@ -2,8 +2,9 @@
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { groupCountFor } from "../../../src/placement/group-count.ts";
 import { ledBy, preferredLeaders } from "../../../src/placement/leaders.ts";
-import { placeGroups, VIRTUAL_NODES } from "../../../src/placement/place-groups.ts";
+import { placeGroups } from "../../../src/placement/place-groups.ts";
 import { afterMove, neededMoves, type PlacementView, type PlanNode } from "../../../src/placement/plan.ts";
+import { DEFAULT_VIRTUAL_NODES } from "../../../src/settings/config.ts";
 
 /** By group: its voters, the leader first. */
 export type Sets = readonly (readonly NodeId[])[];
@@ -26,7 +27,7 @@ export interface Spread {
 /** The spread in a cluster that is created with `size` nodes. */
 export function createdSpread(size: number, layout: Layout): Spread {
   const nodes = nodesOf(size, layout);
-  const ring = { virtualNodes: VIRTUAL_NODES, replicas: layout.replicas };
+  const ring = { virtualNodes: DEFAULT_VIRTUAL_NODES, replicas: layout.replicas };
   return spreadOf(placeGroups(groupCountFor(size, layout), nodes, ring), nodes);
 }
 
@@ -67,7 +68,7 @@ export function viewOf(sets: Sets, nodes: readonly PlanNode[], { replicas }: Lay
       current: { voters, outgoing: [], learners: [] },
       bytes: 0,
     })),
-    ring: { virtualNodes: VIRTUAL_NODES, replicas },
+    ring: { virtualNodes: DEFAULT_VIRTUAL_NODES, replicas },
   };
 }
 

@@ -8,6 +8,7 @@ import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../../job.ts";
 import { ErrorReply, isUnreachable, type RedisLink } from "../redis/redis-link.ts";
 import { factsOf } from "../redis/redis-server.ts";
+import { RECONNECT_DELAY_MS } from "../redis/resuming-link.ts";
 import { writeTemporary } from "../redis/temporary-file.ts";
 import type { Position } from "./marks.ts";
 import { Spool } from "./spool.ts";
@@ -32,7 +33,6 @@ export class BacklogLost extends JobError {
 type Origin = Omit<Position, "database">;
 
 const ACKNOWLEDGE_EVERY_MS = 1000;
-const RECONNECT_DELAY_MS = 250;
 /** Valkey sends the deadlines of hash fields only to a replica of this version. */
 const VALKEY_VERSION = "9.0.0";
 

@@ -4,7 +4,7 @@
 import { type Job, JobError, waited } from "../../job.ts";
 import { isUnreachable, type RedisCommand, type RedisLink, type RedisReply } from "./redis-link.ts";
 
-const RECONNECT_DELAY_MS = 250;
+export const RECONNECT_DELAY_MS = 250;
 const PATIENCE_MS = 30_000;
 /** A reply may be the cause of the loss, as when it exceeds the server's limit for output buffers. */
 const LOSSES_PER_REPLY_MAX = 3;
