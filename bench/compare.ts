@@ -7,6 +7,9 @@
  * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF.
  *   Needs redis-server 7.2.
  *
+ * - kvrocks: one node beside Kvrocks and Redis, on one hot key and on many keys. Needs kvrocks, redis-server
+ *   and redis-benchmark.
+ *
  * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
@@ -17,8 +20,8 @@
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is
  *   db_bench.
  *
- * With `--baseline`, another checkout takes turns with both sides under the loads of the first three peers,
- * and in a few more rows.
+ * With `--baseline`, another checkout takes turns with both sides under the loads of redis, redis-replicas
+ * and etcd, and in a few more rows.
  *
  * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns.
  * Rates depend on what else the machine does; processor time per operation holds on a busy machine, too.
@@ -31,6 +34,7 @@ import { compareAcrossGroups, compareCoordinatorFailovers } from "./compare/acro
 import { besideBaseline, checkoutOf } from "./compare/baseline.ts";
 import { compareFailovers } from "./compare/failover.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
+import { besideKvrocks } from "./compare/kvrocks.ts";
 import { measureLogGrowth } from "./compare/log-growth.ts";
 import { type Comparison, failoverTable, resultOf, textTable } from "./compare/report.ts";
 import {
@@ -43,7 +47,7 @@ import {
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
 
-const PEERS = ["redis", "redis-replicas", "etcd", "etcd-http", "groups", "engines"] as const;
+const PEERS = ["redis", "redis-replicas", "kvrocks", "etcd", "etcd-http", "groups", "engines"] as const;
 type Peer = (typeof PEERS)[number];
 
 interface Options {
@@ -63,14 +67,14 @@ process.exit(await main(process.argv.slice(2)));
 async function main(args: readonly string[]): Promise<number> {
   const command = new Command("bench:compare")
     .description(
-      "Measure Flotilla beside redis-server, etcd, LevelDB, LMDB and RocksDB, as far as they are installed.",
+      "Measure Flotilla beside redis-server, Kvrocks, etcd, LevelDB, LMDB and RocksDB, as far as they are installed.",
     )
     .exitOverride()
     .allowExcessArguments(false)
     .option("--peers <list>", `some of ${PEERS.join(",")}`, peersOf, PEERS)
     .option(
       "--baseline <directory>",
-      "also compare with another checkout of Flotilla; leaves out etcd-http, engines and kills",
+      "also compare with another checkout of Flotilla; leaves out kvrocks, etcd-http, engines and kills",
       checkoutOf,
     )
     .option("--rows <regex>", "measure only the rows whose names match, such as 'put|kill'", patternOf)
@@ -142,20 +146,22 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
-  if (effort.baseline !== undefined && (peer === "engines" || peer === "etcd-http")) return [];
+  if (effort.baseline !== undefined && ["kvrocks", "etcd-http", "engines"].includes(peer)) return [];
   if (peer === "groups") return await compareAcrossGroups(effort);
   if (peer === "engines") {
     const others: EngineName[] = ["classic-level", "lmdb"];
     return await besideEngines(effort, rocksdbIsThere() ? [...others, "rocksdb"] : others);
   }
-  const programs = peer.startsWith("redis") ? ["redis-server", "redis-benchmark"] : ["etcd"];
+  const programs = peer.startsWith("etcd") ? ["etcd"] : ["redis-server", "redis-benchmark"];
+  if (peer === "kvrocks") programs.push("kvrocks");
   const missing = programs.filter((program) => Bun.which(program) === null);
   if (missing.length > 0) {
-    console.error(`bench:compare: without ${peer}, because ${missing.join(" and ")} is not on the PATH`);
+    console.error(`bench:compare: skipping ${peer}, because the PATH has no ${missing.join(" and no ")}`);
     // The baseline needs no etcd.
     if (peer !== "etcd" || effort.baseline === undefined) return [];
   }
   if (peer === "etcd-http") return await besideEtcdGateway(effort);
+  if (peer === "kvrocks") return await besideKvrocks(effort);
   if (peer === "redis") return await besideRedis(effort);
   const comparisons: Comparison[] = [];
   for (const shards of effort.shards)

@@ -58,16 +58,30 @@ export async function prepareLoad(port: number, { command, requests }: RedisLoad
 
 /** Loads what listens at `port`. Resolves to operations per second. Rejects if the program fails. */
 export async function redisBenchmark(port: number, load: RedisLoad): Promise<number> {
-  const { command, clients, pipeline, requests } = load;
+  const { command } = load;
   const words = command === "rate limit" ? await rateLimit(port) : COMMANDS[command];
   // An SADD of an existing member writes nothing, so members must rarely repeat.
-  const names = command in ON_COLLECTIONS ? 1_000_000_000 : 100_000;
+  const range = command in ON_COLLECTIONS ? 1_000_000_000 : 100_000;
+  return await benchmarkCommand(port, words ?? command, range, load);
+}
+
+/**
+ * Resolves to the rate of `command`: either its words, or the name of a test that redis-benchmark has built
+ * in. Each `__rand_int__` becomes a random number below `range`.
+ */
+export async function benchmarkCommand(
+  port: number,
+  command: readonly string[] | string,
+  range: number,
+  { clients, pipeline, requests }: Omit<RedisLoad, "command">,
+): Promise<number> {
+  const isBuiltIn = typeof command === "string";
   const child = Bun.spawn(
     [
       "redis-benchmark",
       ...["-p", String(port), "-c", String(clients), "-P", String(pipeline), "-n", String(requests)],
-      ...["-d", "100", "-r", String(names), "--csv"],
-      ...(words ?? ["-t", command.toLowerCase()]),
+      ...["-d", "100", "-r", String(range), "--csv"],
+      ...(isBuiltIn ? ["-t", command.toLowerCase()] : command),
     ],
     { stdin: "ignore", stdout: "pipe", stderr: "pipe" },
   );
@@ -76,7 +90,7 @@ export async function redisBenchmark(port: number, load: RedisLoad): Promise<num
     child.stderr.text(),
     child.exited,
   ]);
-  const rate = rateIn(output, words?.join(" ") ?? command);
+  const rate = rateIn(output, isBuiltIn ? command : command.join(" "));
   if (code !== 0 || rate === undefined)
     throw new Error(`redis-benchmark ended with ${code}: ${complaints}${output}`);
   return rate;
@@ -92,10 +106,8 @@ async function rateLimit(port: number): Promise<readonly string[]> {
 
 /** Finds the operations per second in lines such as `"SET","52631.58","0.789",...`. */
 export function rateIn(csv: string, command: string): number | undefined {
-  for (const line of csv.split("\n")) {
-    const [name, rate] = line.split(",").map((field) => field.trim().replace(/^"(.*)"$/, "$1"));
-    const value = Number(rate);
-    if (name === command && value > 0) return value;
-  }
-  return undefined;
+  // redis-benchmark does not escape the commas and quotes in a command.
+  const [, rest = ""] = csv.split(`"${command}","`);
+  const rate = Number.parseFloat(rest);
+  return rate > 0 ? rate : undefined;
 }

@@ -33,5 +33,6 @@ test("the rate of a command is read from the output of redis-benchmark", () => {
   const output = `"test","rps","avg_latency_ms","min_latency_ms"\n"SET","52631.58","0.789","0.2"\n"GET","97087.38","0.266","0.1"\n`;
   expect(rateIn(output, "GET")).toBe(97_087.38);
   expect(rateIn(output, "SET")).toBe(52_631.58);
+  expect(rateIn(`"SET k ["a","b"]","1250.00","0.789"\n`, `SET k ["a","b"]`)).toBe(1250);
   expect(rateIn("Could not connect to Redis", "GET")).toBeUndefined();
 });
