@@ -23,6 +23,7 @@ import { measureMemory } from "./collections/memory.ts";
 import { measureQueue } from "./collections/queue.ts";
 import { measureUncached } from "./collections/uncached.ts";
 import { checkoutOf } from "./compare/baseline.ts";
+import { whole } from "./whole-number.ts";
 
 const PARTS: Readonly<Record<string, Part>> = {
   cost: measureCosts,
@@ -42,7 +43,7 @@ async function main(args: readonly string[]): Promise<number> {
     .exitOverride()
     .allowExcessArguments(false)
     .option("--parts <list>", `some of ${NAMES.join()}`, partsOf, NAMES)
-    .option("--percent <n>", "use this share of the elements, jobs and bytes", percentOf, 100)
+    .option("--percent <n>", "use this share of the elements, jobs and bytes", whole(1, 1000), 100)
     .option(
       "--baseline <directory>",
       "in the part uncached, take turns with another checkout of Flotilla",
@@ -78,10 +79,4 @@ function partsOf(text: string): string[] {
   const chosen = text.split(",");
   if (chosen.every((name) => NAMES.includes(name))) return chosen;
   throw new InvalidArgumentError(`Expected some of ${NAMES.join()}.`);
-}
-
-function percentOf(text: string): number {
-  const value = Number(text);
-  if (Number.isInteger(value) && value >= 1 && value <= 1000) return value;
-  throw new InvalidArgumentError("Expected 1 to 1000.");
 }

@@ -46,6 +46,7 @@ import {
 } from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
+import { whole } from "./whole-number.ts";
 
 const PEERS = ["redis", "redis-replicas", "kvrocks", "etcd", "etcd-http", "groups", "engines"] as const;
 type Peer = (typeof PEERS)[number];
@@ -81,16 +82,16 @@ async function main(args: readonly string[]): Promise<number> {
     .option(
       "--warmup <seconds>",
       "how long each load runs on a cluster before it is measured",
-      wholeNumber,
+      whole(1, 1000),
       10,
     )
-    .option("--kills <n>", "how often each leader is killed", wholeNumber, 9)
-    .option("--rounds <n>", "how often each measurement is repeated", wholeNumber, 3)
-    .option("--scale <n>", "how much longer each measurement is", wholeNumber, 1)
+    .option("--kills <n>", "how often each leader is killed", whole(1, 1000), 9)
+    .option("--rounds <n>", "how often each measurement is repeated", whole(1, 1000), 3)
+    .option("--scale <n>", "how much longer each measurement is", whole(1, 1000), 1)
     .option(
       "--shards <list>",
       "measure clusters with these numbers of shards and one Raft group per shard, instead of the default cluster",
-      (text) => text.split(",").map(wholeNumber),
+      (text) => text.split(",").map(whole(1, 1000)),
     )
     .option("--json", "print a line of JSON for each row");
   try {
@@ -196,11 +197,4 @@ function peersOf(text: string): readonly Peer[] {
     if (!(PEERS as readonly string[]).includes(name))
       throw new InvalidArgumentError(`Expected some of ${PEERS.join()}.`);
   return chosen as Peer[];
-}
-
-function wholeNumber(text: string): number {
-  const value = Number(text);
-  if (!Number.isInteger(value) || value < 1 || value > 1000)
-    throw new InvalidArgumentError("Expected 1 to 1000.");
-  return value;
 }

@@ -6,6 +6,7 @@ import { Command } from "commander";
 import { chromium, type Locator } from "playwright-core";
 import { CHROMIUM } from "../test/support/browser.ts";
 import { TestCluster } from "../test/support/cluster.ts";
+import { median } from "./engine/report.ts";
 
 const given = new Command("bench:console")
   .option("--keys <n>", "number of keys in the large clusters", "1000000")
@@ -21,9 +22,6 @@ const BATCH_KEYS = 5000;
 const START_MS_MAX = 120_000;
 /** By then the leaders are balanced, and the compactions after the load have ended. */
 const SETTLE_MS = 15_000;
-
-const median = (values: readonly number[]): number =>
-  Math.round(values.toSorted((a, b) => a - b)[values.length >> 1]!);
 
 if (CHROMIUM === null) throw new Error("this benchmark needs chromium on the PATH");
 for (const { shards, groups, keys } of CLUSTERS) {
@@ -66,7 +64,7 @@ async function measure(url: string): Promise<Record<string, number>> {
   }
   const compressed = await fetch(url, { headers: { "accept-encoding": "gzip" }, decompress: false });
   return {
-    ...Object.fromEntries(Object.entries(times).map(([name, values]) => [name, median(values)])),
+    ...Object.fromEntries(Object.entries(times).map(([name, values]) => [name, Math.round(median(values))])),
     pageBytes: (await compressed.bytes()).length,
     overviewBytes: (await (await fetch(`${url}v1/overview`)).bytes()).length,
   };

@@ -11,6 +11,7 @@ import { run, startPeer, usualPeer } from "../test/support/server/redis-peers.ts
 import { RespClient } from "../test/support/server/resp-client.ts";
 import { MIB, tableOf } from "./collections/bench-node.ts";
 import { startFlotilla } from "./compare/servers.ts";
+import { median } from "./engine/report.ts";
 
 const KEY_BYTES = 16;
 const FILL_KEYS = 20_000;
@@ -69,7 +70,6 @@ try {
   follow.process.kill("SIGINT");
   if ((await follow.exitCode()) !== 0) throw new Error(follow.err);
   const half = lagsMs.length >> 1;
-  const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
   console.log(
     tableOf(
       ["figure", "value"],

@@ -12,7 +12,7 @@
  * blocks a client.
  */
 import { join } from "node:path";
-import { Command, InvalidArgumentError } from "commander";
+import { Command } from "commander";
 import { type Client, connect } from "../src/client/client.ts";
 import { DEFAULT_SHARDS } from "../src/settings/config.ts";
 import { eventually } from "../test/support/eventually.ts";
@@ -21,6 +21,7 @@ import { NodeProcess } from "../test/support/node-process.ts";
 import { mainLeader, startFlotilla } from "./compare/servers.ts";
 import { median } from "./engine/report.ts";
 import { fill, LibraryLoad, round } from "./load/library-load.ts";
+import { whole } from "./whole-number.ts";
 
 const MIB = 1024 * 1024;
 const PHASE_MS_MAX = 1_800_000;
@@ -36,9 +37,9 @@ type UnderLoad = (event: () => Promise<unknown>) => Promise<Figures>;
 
 const options = new Command("bench:groups")
   .description("Measure a join, failovers and splits of one large Raft group under write load.")
-  .option("--mib <list>", "amounts of data", (text) => text.split(",").map(upTo(1_000_000)), [100, 1024])
-  .option("--clients <n>", "puts in flight", upTo(4096), 16)
-  .option("--rounds <n>", "number of failovers, and of splits", upTo(Math.log2(DEFAULT_SHARDS)), 3)
+  .option("--mib <list>", "amounts of data", (text) => text.split(",").map(whole(1, 1_000_000)), [100, 1024])
+  .option("--clients <n>", "puts in flight", whole(1, 4096), 16)
+  .option("--rounds <n>", "number of failovers, and of splits", whole(1, Math.log2(DEFAULT_SHARDS)), 3)
   .parse()
   .opts<{ mib: number[]; clients: number; rounds: number }>();
 
@@ -145,12 +146,4 @@ async function untilSettled(client: Client): Promise<void> {
 
 function secondsSince(startMs: number): number {
   return round((performance.now() - startMs) / 1000);
-}
-
-function upTo(max: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (Number.isInteger(value) && value >= 1 && value <= max) return value;
-    throw new InvalidArgumentError(`Expected 1 to ${max}.`);
-  };
 }

@@ -28,6 +28,7 @@ import { compareInMemory } from "./large/memory.ts";
 import { measureCounts, measureReads } from "./large/reads.ts";
 import { type Figures, type Run, SUBJECTS, type Subject } from "./large/store.ts";
 import { fill, measureJoin, measureLoad } from "./large/writes.ts";
+import { whole } from "./whole-number.ts";
 
 interface Options extends Pick<Run, "dir" | "keys" | "seconds" | "keep" | "baseline"> {
   readonly parts: readonly string[];
@@ -119,13 +120,5 @@ function someOf(names: readonly string[]): (text: string) => string[] {
     const chosen = text.split(",");
     if (chosen.every((name) => names.includes(name))) return chosen;
     throw new InvalidArgumentError(`Expected some of ${names.join()}.`);
-  };
-}
-
-function whole(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (Number.isInteger(value) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
   };
 }

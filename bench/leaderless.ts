@@ -18,6 +18,7 @@ import { measureDeaths } from "./leaderless/deaths.ts";
 import { measureRepair } from "./leaderless/repairs.ts";
 import { compareRequests } from "./leaderless/requests.ts";
 import { versionBytes } from "./leaderless/versions.ts";
+import { whole } from "./whole-number.ts";
 
 const PARTS = ["versions", "requests", "deaths", "repair"] as const;
 type Part = (typeof PARTS)[number];
@@ -39,10 +40,10 @@ async function main(args: readonly string[]): Promise<number> {
     .exitOverride()
     .allowExcessArguments(false)
     .option("--parts <list>", `some of ${PARTS.join(",")}`, partsOf, PARTS)
-    .option("--rounds <n>", "requests: how often each measurement is repeated", wholeNumber, 5)
-    .option("--seconds <n>", "requests: how long each measurement takes", wholeNumber, 2)
-    .option("--kills <n>", "deaths: how many nodes are killed for each mode", wholeNumber, 10)
-    .option("--mib <n>", "repair: amount of data", wholeNumber, 1024);
+    .option("--rounds <n>", "requests: how often each measurement is repeated", whole(1, 100_000), 5)
+    .option("--seconds <n>", "requests: how long each measurement takes", whole(1, 100_000), 2)
+    .option("--kills <n>", "deaths: how many nodes are killed for each mode", whole(1, 100_000), 10)
+    .option("--mib <n>", "repair: amount of data", whole(1, 100_000), 1024);
   try {
     command.parse([...args], { from: "user" });
   } catch (error) {
@@ -75,11 +76,4 @@ function partsOf(text: string): readonly Part[] {
     if (!(PARTS as readonly string[]).includes(name))
       throw new InvalidArgumentError(`Expected some of ${PARTS.join()}.`);
   return chosen as Part[];
-}
-
-function wholeNumber(text: string): number {
-  const value = Number(text);
-  if (!Number.isInteger(value) || value < 1 || value > 100_000)
-    throw new InvalidArgumentError("Expected 1 to 100000.");
-  return value;
 }

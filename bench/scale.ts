@@ -13,6 +13,7 @@ import { type ModelOptions, measureModel, type Prices } from "./scale/model.ts";
 import PRICES from "./scale/prices.json";
 import { measurePrices } from "./scale/pricing.ts";
 import { type Measurement, rateOf, workPerRequest } from "./scale/testbed.ts";
+import { whole } from "./whole-number.ts";
 
 const DEFAULT_LOADS: readonly LoadName[] = [
   "sentinel-SET",
@@ -40,19 +41,24 @@ interface Options {
 
 const program = new Command("bench:scale")
   .description("Predict the throughput of clusters on separate machines, with a model.")
-  .option("--nodes <list>", "sizes of the cluster", (text) => text.split(",").map(upTo(250)), [3, 9])
+  .option("--nodes <list>", "sizes of the cluster", (text) => text.split(",").map(whole(1, 250)), [3, 9])
   .option(
     "--loads <list>",
     `of ${LOAD_NAMES.join(", ")}`,
     (text) => text.split(",").map(loadName),
     DEFAULT_LOADS,
   )
-  .option("--clients <n>", "clients per node, each with one request in flight", upTo(1000), 48)
+  .option("--clients <n>", "clients per node, each with one request in flight", whole(1, 1000), 48)
   .option("--prices <file>", "use the output of the command prices (default: bench/scale/prices.json)")
   .option("--sync-ms <ms>", "how long a sync takes (default: as in the prices)", milliseconds)
   .option("--network-ms <ms>", "delay of the network in one direction", milliseconds, 0.1)
   .option("--flags <flags>", 'further flags of each node, such as "--groups 16"')
-  .option("--seed <n>", "seed of the keys, the clients' addresses and the nodes' timers", upTo(2 ** 31), 1)
+  .option(
+    "--seed <n>",
+    "seed of the keys, the clients' addresses and the nodes' timers",
+    whole(1, 2 ** 31),
+    1,
+  )
   .option("--events", "also print the events per request")
   .option("--chart <file>", "also draw the rates as SVG")
   .action(predict);
@@ -140,12 +146,4 @@ function milliseconds(text: string): number {
   const value = Number(text);
   if (value > 0 && value <= 20) return value;
   throw new InvalidArgumentError("Expected more than 0, and at most 20.");
-}
-
-function upTo(max: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (Number.isInteger(value) && value >= 1 && value <= max) return value;
-    throw new InvalidArgumentError(`Expected 1 to ${max}.`);
-  };
 }

@@ -11,6 +11,7 @@ import { Command } from "commander";
 import { TestCluster } from "../test/support/cluster.ts";
 import { eventually } from "../test/support/eventually.ts";
 import { Monitor } from "../test/support/monitored-cluster.ts";
+import { median } from "./engine/report.ts";
 
 const given = new Command("bench/scrape.ts")
   .option("--shards <n>", "number of shards", "1024")
@@ -27,7 +28,7 @@ const START_MS_MAX = 120_000;
 const PINGED_SCRAPES = 20;
 
 const spread = (values: readonly number[]) => ({
-  median: values.toSorted((a, b) => a - b)[values.length >> 1],
+  median: median(values),
   max: Math.max(...values),
 });
 const rounded = (value: number): number => Number(value.toFixed(2));

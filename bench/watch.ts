@@ -8,7 +8,7 @@
  * It takes about two minutes. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux
  * only.
  */
-import { Command, CommanderError, InvalidArgumentError } from "commander";
+import { Command, CommanderError } from "commander";
 import { createProgress } from "../src/load/progress.ts";
 import { type Comparison, resultOf, type Sample, textTable } from "./compare/report.ts";
 import { startEtcd, startFlotilla } from "./compare/servers.ts";
@@ -18,6 +18,7 @@ import { eventDelays, latencyTable } from "./watch/event-delay.ts";
 import { measurePuts } from "./watch/idle-watchers.ts";
 import { connectFlotilla } from "./watch/store.ts";
 import { measureTransactions } from "./watch/transactions.ts";
+import { whole } from "./whole-number.ts";
 
 const SECONDS = 1.5;
 /** Two of the periods in which idle watchers repeat their requests. */
@@ -34,7 +35,7 @@ async function main(args: readonly string[]): Promise<number> {
     .description("Measure transactions and watches on three nodes, beside etcd.")
     .exitOverride()
     .allowExcessArguments(false)
-    .option("--rounds <n>", "how often each measurement is repeated", roundsOf, 3);
+    .option("--rounds <n>", "how often each measurement is repeated", whole(1, 99), 3);
   try {
     command.parse([...args], { from: "user" });
   } catch (error) {
@@ -101,9 +102,4 @@ async function measure(rounds: number, tell: (progress: string) => void): Promis
     () => measurePuts(flotilla, false, IDLE_SECONDS),
   );
   return `${textTable(comparisons.map(resultOf))}\n\n${latencyTable(delays.ours, delays.theirs)}`;
-}
-
-function roundsOf(text: string): number {
-  if (/^[1-9]\d?$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Expected a whole number from 1 to 99.");
 }

@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError, Option } from "commander";
+import { whole } from "../whole-number.ts";
 import { BUN_ENGINES, type BunEngine, OPS, type Op } from "./benchmarks.ts";
 
 /** The checked arguments. */
@@ -100,13 +101,4 @@ function lines(text: string): Op[] {
       );
     return op;
   });
-}
-
-function whole(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const value = text.trim() === "" ? Number.NaN : Number(text);
-    if (!Number.isInteger(value) || value < min || value > max)
-      throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
-    return value;
-  };
 }
