@@ -14,7 +14,7 @@
 import { join } from "node:path";
 import { Command } from "commander";
 import { type Client, connect } from "../src/client/client.ts";
-import { DEFAULT_SHARDS } from "../src/settings/config.ts";
+import { DEFAULT_SHARDS } from "../src/settings/cluster-settings.ts";
 import { eventually } from "../test/support/eventually.ts";
 import { freePorts } from "../test/support/free-port.ts";
 import { NodeProcess } from "../test/support/node-process.ts";

@@ -12,7 +12,7 @@ import { encodeResponse } from "../protocol/client/response-codec.ts";
 import { SHARDS_MAX } from "../protocol/limits.ts";
 import { placeGroups } from "../src/placement/place-groups.ts";
 import { neededMoves, type PlanNode } from "../src/placement/plan.ts";
-import { DEFAULT_VIRTUAL_NODES } from "../src/settings/config.ts";
+import { DEFAULT_VIRTUAL_NODES } from "../src/settings/cluster-settings.ts";
 import {
   createdSpread,
   grownSpreads,

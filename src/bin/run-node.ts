@@ -26,6 +26,7 @@ import { loopbackWarning } from "../node/loopback-warning.ts";
 import type { FlotillaNode } from "../node/node.ts";
 import { LostEntriesError } from "../raft/lost-entries.ts";
 import { addressOf, type NodeConfig } from "../settings/config.ts";
+import { withDefaults } from "../settings/plain-settings.ts";
 import { StartError } from "../settings/start-error.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
 import { type NodeOutput, nodeOutput } from "./node-output.ts";
@@ -46,10 +47,8 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     }
   };
   const parsed = parseNodeConfig(argv, knownIn, commandPrefix("node", process.env), process.env);
-  const log =
-    parsed.kind === "run"
-      ? nodeOutput(parsed.config.logLevel, parsed.config.logFormat, parsed.asJson)
-      : nodeOutput("error");
+  const { logLevel, logFormat } = withDefaults(parsed.kind === "run" ? parsed.config : {});
+  const log = nodeOutput(logLevel, logFormat, parsed.kind === "run" && parsed.asJson);
   if (unreadable !== undefined) {
     log.complain(unreadable.message);
     process.exit(EXIT_CODES.failed);

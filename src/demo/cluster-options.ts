@@ -105,7 +105,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
   const settings = new Settings(flags);
   const passedOn: readonly SettingKey[] = ["host", "logLevel", ...SHARED_SETTINGS];
   for (const key of passedOn) settings.get(key);
-  settings.groups();
+  settings.plain();
   // Existing nodes may remember their certificates.
   if (settings.getOrDefault("requireTls") && flags.certs === undefined && !existsSync(flags.data)) {
     throw new Stop("--require-tls needs the certificates of the nodes: --certs");

@@ -37,13 +37,7 @@ import { DEFAULT_SNAPSHOT_SIZES } from "../replica/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../replica/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
 import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
-import {
-  addressOf,
-  DEFAULT_HISTORY_MS,
-  DEFAULT_LIMITS,
-  logBytesOf,
-  moveLimitsOf,
-} from "../settings/config.ts";
+import { addressOf, DEFAULT_LIMITS, logBytesOf, moveLimitsOf } from "../settings/config.ts";
 import { openLsm } from "../storage/lsm.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
@@ -64,7 +58,7 @@ export async function buildComponents(
   const { onFatal } = services.options;
   const address = addressOf(services.config);
   const initialMembers = identity.initialMembers.map((member) => member.id);
-  const moveLimits = moveLimitsOf(services.config);
+  const moveLimits = moveLimitsOf(services.settings);
   const identityFile = new IdentityFile(env, dataDirectory, identity, onFatal);
 
   const disk = new DiskReads(env.clock, env.log);
@@ -131,8 +125,8 @@ export async function buildComponents(
     logStore,
     seals,
     stats: services.stats,
-    logBytesMax: services.options.logBytesMax ?? logBytesOf(services.config),
-    historyMs: services.config.historyMs ?? DEFAULT_HISTORY_MS,
+    logBytesMax: services.options.logBytesMax ?? logBytesOf(services.settings),
+    historyMs: services.settings.historyMs,
     freeDiskBytes: () => env.usage?.diskSpace(dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,
     waitingRequestsMax: services.waiting.requestsMax,
     network: services.peers,

@@ -19,13 +19,8 @@ import { createPeers, type Peers } from "../peers/peers.ts";
 import { RequestStats } from "../replica/request-stats.ts";
 import { NAMED_COMMANDS } from "../server/redis/commands/command-table.ts";
 import { createServer, type Server } from "../server/server.ts";
-import {
-  addressOf,
-  DEFAULT_LIMITS,
-  DEFAULT_SENTINEL_NAMES,
-  type NodeConfig,
-  type WaitingLimits,
-} from "../settings/config.ts";
+import { addressOf, DEFAULT_LIMITS, type NodeConfig, type WaitingLimits } from "../settings/config.ts";
+import { type PlainSettings, withDefaults } from "../settings/plain-settings.ts";
 import { DEFAULT_TIMING_OPTIONS, type NodeTimings, timingsOf } from "../settings/timings.ts";
 import type { Components } from "./components.ts";
 import { Enforcement } from "./enforcement.ts";
@@ -40,6 +35,8 @@ import { spreadOptions } from "./spread-options.ts";
 export class Services {
   readonly env: Env;
   readonly config: NodeConfig;
+  /** The plain settings of `config`, with defaults for those that are not set. */
+  readonly settings: PlainSettings;
   readonly options: NodeOptions;
   readonly timings: NodeTimings;
   readonly program: Program;
@@ -72,6 +69,8 @@ export class Services {
   constructor(env: Env, config: NodeConfig, options: NodeOptions, handler: RequestHandler) {
     this.env = env;
     this.config = config;
+    const settings = withDefaults(config);
+    this.settings = settings;
     this.options = options;
     this.waiting = options.waiting ?? DEFAULT_LIMITS.waiting;
     this.program = options.program ?? THIS_PROGRAM;
@@ -155,7 +154,12 @@ export class Services {
         }
       },
     });
-    const info = { node: config.id, version, processId: process.pid, isStandalone: config.reportStandalone };
+    const info = {
+      node: config.id,
+      version,
+      processId: process.pid,
+      isStandalone: settings.reportStandalone,
+    };
     const nameOf = (keyspace: number) => this.components?.keyspaces.nameOf(keyspaceId(keyspace)) ?? "";
     this.audit = new AuditLog({
       fs: env.fs,
@@ -185,11 +189,10 @@ export class Services {
       ownHandler: handler,
       peers: this.peers,
       info,
-      redirect: config.redirect ?? "forward",
-      resetFunctionVariables: config.resetFunctionVariables,
-      outage: { mode: config.redisOutage ?? "errors", blockingMs: timingOptions.blockingOutageMs },
+      nodeSettings: settings,
+      outage: { mode: settings.redisOutage, blockingMs: timingOptions.blockingOutageMs },
       sentinel: {
-        names: config.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
+        names: settings.sentinelNames,
         spread: spreadOptions(this),
         isUp: this.peerEvents.isUp,
         isSilent: (node) =>

@@ -37,6 +37,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { createServer, type Server } from "../server/server.ts";
+import { withDefaults } from "../settings/plain-settings.ts";
 import { isProof, proofOf } from "./peer-proof.ts";
 import { createPeers, type Peers } from "./peers.ts";
 import type { PeerAddress } from "./peers-dependencies.ts";
@@ -122,6 +123,7 @@ class Node {
       work: workMeter(),
       isDiskCold: () => false,
       redelivers: () => false,
+      nodeSettings: withDefaults({}),
       outage: { mode: "errors", blockingMs: 0 },
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,

@@ -30,7 +30,6 @@ import { type ClientConnectionParts, serveClient } from "./binary/client-connect
 import { TopologyFeed } from "./binary/topology-feed.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { answerClientList } from "./redis/cluster/client-list.ts";
-import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode } from "./redis/cluster/other-nodes.ts";
 import type { OutageOptions } from "./redis/connection/outage-errors.ts";
 import type { RedisPreset } from "./redis/connection/redis-connection.ts";
@@ -89,9 +88,7 @@ export interface ServerParts {
   readonly peers: PeerAcceptor;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
-  /** Whether a command for another node's keys is forwarded (the default) or answered with a MOVED error. */
-  readonly redirect?: RedirectMode;
-  readonly resetFunctionVariables?: boolean | undefined;
+  readonly nodeSettings: RedisServerDependencies["nodeSettings"];
   readonly outage: OutageOptions;
   readonly sentinel: SentinelOptions;
   /**

@@ -15,12 +15,21 @@ export interface ClusterSettings {
   readonly virtualNodes: number;
 }
 
+/** Enough for dozens of nodes to lead some; `docs/internals/decisions/number-of-shards.md` has the costs. */
+export const DEFAULT_SHARDS = 64;
+export const DEFAULT_REPLICAS = 3;
+export const DEFAULT_VIRTUAL_NODES = 150;
 export const VIRTUAL_NODES_MAX = 10_000;
 const LABELS_MAX = 16;
 const WEIGHT_MIN = 0.1;
 const WEIGHT_MAX = 100;
 const LABEL_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
 const LABEL_VALUE = /^[\x21-\x7e]{1,128}$/;
+const LABEL_NAME_RULE = "start with a letter and have 1 to 32 of a-z, 0-9, _ and -";
+const LABEL_VALUE_RULE = "have 1 to 128 printable ASCII characters and no spaces";
+const WEIGHT_RULE = `be a number from ${WEIGHT_MIN} to ${WEIGHT_MAX}`;
+/** The rules of `faultOfLabels` in words. */
+export const LABELS_RANGE = `up to ${LABELS_MAX} labels. A name must ${LABEL_NAME_RULE}. A value must ${LABEL_VALUE_RULE}. The weight must ${WEIGHT_RULE}`;
 
 export function isShardCount(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= SHARDS_MAX && (count & (count - 1)) === 0;
@@ -55,14 +64,14 @@ export function faultOfLabels(labels: Readonly<Record<string, string>>): string 
   if (names.length > LABELS_MAX) return `a node can have ${LABELS_MAX} labels, found ${names.length}`;
   for (const name of names) {
     if (!LABEL_NAME.test(name)) {
-      return `the name of a label must start with a letter and have 1 to 32 of a-z, 0-9, _ and -, found "${name}"`;
+      return `the name of a label must ${LABEL_NAME_RULE}, found "${name}"`;
     }
     if (!LABEL_VALUE.test(labels[name]!)) {
-      return `the value of the label ${name} must have 1 to 128 printable ASCII characters and no spaces, found "${labels[name]}"`;
+      return `the value of the label ${name} must ${LABEL_VALUE_RULE}, found "${labels[name]}"`;
     }
   }
   if (weightOf(labels) === undefined) {
-    return `the label weight must be a number from ${WEIGHT_MIN} to ${WEIGHT_MAX}, found "${labels.weight}"`;
+    return `the label weight must ${WEIGHT_RULE}, found "${labels.weight}"`;
   }
   return undefined;
 }

@@ -3,12 +3,13 @@
  * `timings.ts` the timings; the limits of a single part stand with that part.
  */
 import type { NodeId } from "../../protocol/ids.ts";
-import type { LogFormat, LogLevel } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
 import { MOVE_LIMITS, type MoveLimits } from "../placement/plan.ts";
+import type { GivenSettings, PlainSettings } from "./plain-settings.ts";
 import type { TimingOptions } from "./timings.ts";
 
-export interface NodeConfig {
+/** `GivenSettings` adds a property for each row of `plain-settings.ts`. */
+export interface NodeConfig extends GivenSettings {
   readonly id: NodeId;
   /** The name or address to listen on; `0.0.0.0` is every address of this machine. */
   readonly host: string;
@@ -38,31 +39,6 @@ export interface NodeConfig {
   readonly joinToken?: string | undefined;
   /** The number of a start that ran on another data directory, which this one replaces. */
   readonly supersedeStart?: number | undefined;
-  /** The settings of a new cluster, if they differ from the defaults. An existing cluster keeps its own. */
-  readonly shards?: number | undefined;
-  readonly replicas?: number | undefined;
-  readonly virtualNodes?: number | undefined;
-  readonly groups?: number | "auto" | undefined;
-  /** Bandwidth limit of the whole cluster for moving replicas, if it differs from the default. */
-  readonly moveMibPerSecond?: number | undefined;
-  /**
-   * How long, and within how much disk space, the log keeps changes for watchers, if these differ from the
-   * defaults.
-   */
-  readonly historyMs?: number | undefined;
-  readonly historyMib?: number | undefined;
-  /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */
-  readonly redirect?: "forward" | "moved";
-  /** How Redis clients learn of an outage, if that differs from the default, `errors`. */
-  readonly redisOutage?: "errors" | "reconnect" | undefined;
-  /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
-  readonly sentinelNames?: readonly string[] | undefined;
-  /** Which node Sentinel names in a large cluster, if that differs from the default, `spread`. */
-  readonly sentinelMaster?: "spread" | "leader" | undefined;
-  /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
-  readonly reportStandalone?: boolean | undefined;
-  /** A discarded function call resets the variables of its library if the node cannot restore them. */
-  readonly resetFunctionVariables?: boolean | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */
@@ -71,14 +47,9 @@ export interface NodeConfig {
   readonly requireTls?: boolean | undefined;
   /** Refuse clients that have not authenticated. */
   readonly requireAuth?: boolean | undefined;
-  readonly logLevel: LogLevel;
-  /** Default: `text`. */
-  readonly logFormat?: LogFormat | undefined;
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;
 }
-
-export const DEFAULT_SENTINEL_NAMES: readonly string[] = ["mymaster"];
 
 export interface HttpConfig {
   /** The name or address to listen on. */
@@ -146,22 +117,13 @@ export const DEFAULT_LIMITS = {
 
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 7001;
-/** Enough for dozens of nodes to lead some; `docs/internals/decisions/number-of-shards.md` has the costs. */
-export const DEFAULT_SHARDS = 64;
-export const DEFAULT_REPLICAS = 3;
-export const DEFAULT_VIRTUAL_NODES = 150;
-export const DEFAULT_HISTORY_MS = 300_000;
-/** Also the log that is kept for followers that are behind. One that needs older entries gets a snapshot. */
-export const DEFAULT_HISTORY_MIB = 256;
-export const DEFAULT_MOVE_MIB_PER_SECOND = MOVE_LIMITS.bytesPerSecond / MIB;
 
 /** The limits for moving replicas while this node leads the system group. */
-export function moveLimitsOf({ moveMibPerSecond }: NodeConfig): MoveLimits {
-  if (moveMibPerSecond === undefined) return MOVE_LIMITS;
+export function moveLimitsOf({ moveMibPerSecond }: PlainSettings): MoveLimits {
   return { ...MOVE_LIMITS, bytesPerSecond: moveMibPerSecond * MIB };
 }
 
-export function logBytesOf({ historyMib = DEFAULT_HISTORY_MIB }: NodeConfig): number {
+export function logBytesOf({ historyMib }: PlainSettings): number {
   return historyMib * MIB;
 }
 

@@ -4,65 +4,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import { isLeaseSafe } from "../raft/lease.ts";
-import { flagOf, SettingError, wholeNumber } from "./setting.ts";
-
-/** All nodes of a cluster should have the same values. */
-export const TIMING_SETTINGS = {
-  tickMs: {
-    ...milliseconds(50),
-    help: "one tick of Raft; the heartbeat interval, the election timeout and the idle time must be multiples of it",
-  },
-  heartbeatMs: {
-    ...milliseconds(100),
-    help: "interval of the heartbeats that an idle leader sends",
-  },
-  electionTimeoutMs: {
-    ...milliseconds(500),
-    help: "a follower that hears no leader for this long, or a little longer, starts an election",
-  },
-  requestTimeoutMs: {
-    ...milliseconds(5_000),
-    help: "how long a request may wait inside a node",
-  },
-  blockingOutageMs: {
-    ...milliseconds(15_000),
-    help: "how long a blocking Redis command such as BLPOP keeps waiting through an outage (0: no longer than other commands)",
-  },
-  idleMs: {
-    ...milliseconds(2_000),
-    help: "a shard without requests for this long stops its heartbeats until the next request",
-  },
-  lostAfterMs: {
-    ...milliseconds(300_000),
-    help: "re-replicate a node's shards after it has been down this long",
-  },
-  commandCpuMs: {
-    ...milliseconds(900),
-    help: "CPU time after which a command that cannot pause is refused; the node serves no other client meanwhile",
-  },
-  scriptCpuMs: {
-    ...milliseconds(2_000),
-    help: "the same for a Lua script or function; keep both below half of --request-timeout-ms",
-  },
-  transactionCpuMs: {
-    ...milliseconds(0),
-    help: "CPU time after which a whole Redis transaction is rolled back (0: the request timeout, or a higher limit of a command or script)",
-  },
-  leaseDriftPercent: {
-    placeholder: "percent",
-    help: "most that a clock of the cluster runs faster or slower than real time; allows reads by lease (0: no leases)",
-    default: 0,
-    parse: parsePercent,
-  },
-} as const;
-
-export type TimingOptions = { readonly [Key in keyof typeof TIMING_SETTINGS]: number };
-
-const KEYS = Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[];
-
-export const DEFAULT_TIMING_OPTIONS = Object.fromEntries(
-  KEYS.map((key) => [key, TIMING_SETTINGS[key].default]),
-) as TimingOptions;
+import { flagOf, SAME_ON_ALL_NODES, type Setting, syntax, wholeNumber } from "./setting.ts";
 
 /** One day. */
 const TIME_MS_MAX = 86_400_000;
@@ -73,20 +15,158 @@ const HEARTBEATS_PER_ELECTION = 3;
 /** The longest election timeout, which is twice the shortest, and another election after it. */
 const ELECTIONS_PER_REQUEST = 4;
 
-function milliseconds(byDefault: number) {
-  return { placeholder: "ms", default: byDefault, parse: parseMilliseconds } as const;
+/** The length of a lease follows from the tick and the election timeout, and nodes compare it. */
+const ONLY_WITHOUT_LEASES =
+  "Only without leases. If the cluster uses `--lease-drift-percent`, stop all nodes, and then start all of them with the new value. In both cases, give all nodes the same value.";
+
+/** `faultOfTimings` checks the range, because a program can also pass timings without parsing them. */
+interface Timing extends Setting<number> {
+  readonly default: number;
+  readonly min: number;
+  readonly max: number;
 }
 
-function parseMilliseconds(text: string): number {
-  const value = wholeNumber(text);
-  if (value !== undefined) return value;
-  throw new SettingError(`must be a whole number of milliseconds, found "${text}"`);
+export const TIMING_SETTINGS = {
+  tickMs: {
+    ...milliseconds(50),
+    help: "interval of the Raft timer; --heartbeat-ms, --election-timeout-ms and --idle-ms must be multiples of it",
+    cost: "A shorter tick uses more CPU time, even when the node is idle.",
+    rollingRestart: ONLY_WITHOUT_LEASES,
+  },
+  heartbeatMs: {
+    ...milliseconds(100),
+    help: "interval at which a leader sends heartbeats to its followers",
+    cost: "A shorter interval uses more CPU time and network bandwidth. A longer interval needs a longer election timeout.",
+    rollingRestart:
+      "Yes. If the new interval needs a longer election timeout, raise that timeout on all nodes first. Give all nodes the same value.",
+  },
+  electionTimeoutMs: {
+    ...milliseconds(500),
+    help: "a follower starts an election if it hears nothing from its leader for this long, plus a random delay",
+    details: "Raise the timeout if leaders change often because the network or the disks are slow.",
+    cost: "With a longer timeout, requests wait longer for a new leader after a machine or its network fails. With a shorter timeout, brief delays cause needless elections.",
+    rollingRestart: ONLY_WITHOUT_LEASES,
+  },
+  requestTimeoutMs: {
+    ...milliseconds(5_000),
+    help: "how long a request may wait inside this node before it fails",
+    cost: "With a longer timeout, clients wait longer for an error during an outage, and waiting requests hold memory for longer.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  blockingOutageMs: {
+    ...milliseconds(15_000, 0),
+    help: "how long a blocking Redis command such as BLPOP keeps waiting during an outage; with 0, it fails as early as other commands",
+    cost: "With a longer time, a [blocked client](../redis.md#blocking-commands) learns of an outage later.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  idleMs: {
+    ...milliseconds(2_000),
+    help: "a Raft group that gets no request for this long stops sending heartbeats until its next request",
+    cost: "With a longer time, idle groups use more CPU time and network bandwidth for heartbeats.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  lostAfterMs: {
+    ...milliseconds(300_000),
+    help: "when a node has been down for this long, the cluster copies its shards to other nodes",
+    details: "The cluster can do this only if it has more nodes than replicas.",
+    cost: "With a shorter time, a slow restart makes the cluster copy data needlessly. With a longer time, the cluster runs with fewer copies for longer after a real loss.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  commandCpuMs: {
+    ...milliseconds(900),
+    help: "CPU time after which this node refuses a command that cannot pause, such as a large write",
+    details: "Keep the value below half of `--request-timeout-ms`.",
+    cost: "The node serves no other client while such a command runs. A higher limit therefore lets one command delay all clients for longer.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  scriptCpuMs: {
+    ...milliseconds(2_000),
+    help: "CPU time after which this node stops a Lua script or function",
+    details: "Keep the value below half of `--request-timeout-ms`.",
+    cost: "The node serves no other client while a script runs. A higher limit therefore lets one script delay all clients for longer.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  transactionCpuMs: {
+    ...milliseconds(0, 0),
+    help: "CPU time after which this node rolls back a whole Redis transaction; 0 means the highest of --request-timeout-ms, --command-cpu-ms and --script-cpu-ms",
+    cost: "The node serves no other client while a transaction runs. A higher limit therefore lets one transaction delay all clients for longer.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  },
+  leaseDriftPercent: {
+    ...syntax("percent", "a whole number of percent, without a sign", wholeNumber),
+    range: `a whole number from 1 to ${DRIFT_PERCENT_MAX}, or 0 for no leases`,
+    min: 0,
+    max: DRIFT_PERCENT_MAX,
+    default: 0,
+    help: "turn on lease reads, assuming that no clock in the cluster runs fast or slow by more than this percentage; this makes failover slower, and 0 turns leases off",
+    details:
+      "A leader that holds a lease answers [lease reads](../consistency.md#raft-keyspaces) without asking a majority of the replicas. Only reads that ask for a lease use one.",
+    cost:
+      "Leases turn off fast failover. Without leases, followers elect a new leader as soon as their connection to the old leader breaks. With leases, they always wait for a full election timeout. " +
+      "A lease read can also return a stale value if a clock drifts by more than this percentage.",
+    rollingRestart:
+      "No. Nodes refuse to connect to a node that has another value. Stop all nodes, and then start all of them with the new value.",
+  },
+} satisfies Record<string, Timing>;
+
+export type TimingOptions = { readonly [Key in keyof typeof TIMING_SETTINGS]: number };
+
+const KEYS = Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[];
+
+export const DEFAULT_TIMING_OPTIONS = Object.fromEntries(
+  KEYS.map((key) => [key, TIMING_SETTINGS[key].default]),
+) as TimingOptions;
+
+/** The Raft cores count these timings in ticks. */
+export const MULTIPLES_OF_TICK: readonly (keyof TimingOptions)[] = [
+  "heartbeatMs",
+  "electionTimeoutMs",
+  "idleMs",
+];
+
+/** The timing `longer` must be at least `times` as long as the timing `shorter`. */
+interface TimingRule {
+  readonly longer: keyof TimingOptions;
+  readonly times: number;
+  readonly shorter: keyof TimingOptions;
+  readonly reason: string;
 }
 
-function parsePercent(text: string): number {
-  const value = wholeNumber(text);
-  if (value !== undefined) return value;
-  throw new SettingError(`must be a whole number of percent, without a sign, found "${text}"`);
+export const TIMING_RULES: readonly TimingRule[] = [
+  {
+    longer: "electionTimeoutMs",
+    times: HEARTBEATS_PER_ELECTION,
+    shorter: "heartbeatMs",
+    reason: "a leader must keep its leadership when two heartbeats are lost",
+  },
+  {
+    longer: "requestTimeoutMs",
+    times: ELECTIONS_PER_REQUEST,
+    shorter: "electionTimeoutMs",
+    reason: "a request must outlast the longest election timeout and the election after it",
+  },
+  {
+    longer: "idleMs",
+    times: 1,
+    shorter: "electionTimeoutMs",
+    reason: "heartbeats may stop only when all replicas are known to be up",
+  },
+  {
+    longer: "lostAfterMs",
+    times: ELECTIONS_PER_REQUEST,
+    shorter: "electionTimeoutMs",
+    reason: "a restart must not count as a loss",
+  },
+];
+
+function milliseconds(byDefault: number, min = 1): Omit<Timing, "help" | "cost" | "rollingRestart"> {
+  return {
+    ...syntax("ms", "a whole number of milliseconds", wholeNumber),
+    range: `a whole number of milliseconds from ${min} to ${TIME_MS_MAX}`,
+    min,
+    max: TIME_MS_MAX,
+    default: byDefault,
+  };
 }
 
 /** Which rule these timings break, with the names of the flags and their values; `undefined` if none. */
@@ -94,40 +174,23 @@ export function faultOfTimings(options: TimingOptions): string | undefined {
   const name = (key: keyof TimingOptions) => `--${flagOf(key)} (${options[key]})`;
   for (const key of KEYS) {
     const value = options[key];
-    const mayBeZero = key === "transactionCpuMs" || key === "blockingOutageMs";
-    if (key === "leaseDriftPercent" || (mayBeZero && value === 0)) continue;
-    if (!Number.isInteger(value) || value < 1 || value > TIME_MS_MAX) {
-      return `--${flagOf(key)} must be a whole number of milliseconds from 1 to ${TIME_MS_MAX}, found ${value}`;
+    const { min, max, range } = TIMING_SETTINGS[key];
+    if (!Number.isInteger(value) || value < min || value > max) {
+      return `--${flagOf(key)} must be ${range}, found ${value}`;
     }
   }
-  for (const key of ["heartbeatMs", "electionTimeoutMs", "idleMs"] as const) {
+  for (const key of MULTIPLES_OF_TICK) {
     if (options[key] % options.tickMs !== 0) {
       return `${name(key)} must be a multiple of ${name("tickMs")}`;
     }
   }
-  const { heartbeatMs, electionTimeoutMs, requestTimeoutMs, idleMs, lostAfterMs, leaseDriftPercent } =
-    options;
-  if (
-    !Number.isInteger(leaseDriftPercent) ||
-    leaseDriftPercent < 0 ||
-    leaseDriftPercent > DRIFT_PERCENT_MAX
-  ) {
-    return `--${flagOf("leaseDriftPercent")} must be a whole number from 1 to ${DRIFT_PERCENT_MAX}, or 0 for no leases, found ${leaseDriftPercent}`;
-  }
-  if (leaseDriftPercent > 0 && leaseMsOf(options) < 1) {
+  if (options.leaseDriftPercent > 0 && leaseMsOf(options) < 1) {
     return `${name("leaseDriftPercent")} leaves no time for a lease within ${name("electionTimeoutMs")}: a lease must end before an election can`;
   }
-  if (electionTimeoutMs < HEARTBEATS_PER_ELECTION * heartbeatMs) {
-    return `${name("electionTimeoutMs")} must be at least ${HEARTBEATS_PER_ELECTION} times ${name("heartbeatMs")}: a leader must keep its leadership when two heartbeats are lost`;
-  }
-  if (requestTimeoutMs < ELECTIONS_PER_REQUEST * electionTimeoutMs) {
-    return `${name("requestTimeoutMs")} must be at least ${ELECTIONS_PER_REQUEST} times ${name("electionTimeoutMs")}: a request must outlast the longest election timeout and the election after it`;
-  }
-  if (idleMs < electionTimeoutMs) {
-    return `${name("idleMs")} must be at least ${name("electionTimeoutMs")}: heartbeats may stop only when all replicas are known to be up`;
-  }
-  if (lostAfterMs < ELECTIONS_PER_REQUEST * electionTimeoutMs) {
-    return `${name("lostAfterMs")} must be at least ${ELECTIONS_PER_REQUEST} times ${name("electionTimeoutMs")}: a restart must not count as a loss`;
+  for (const { longer, times, shorter, reason } of TIMING_RULES) {
+    if (options[longer] < times * options[shorter]) {
+      return `${name(longer)} must be at least ${times === 1 ? "" : `${times} times `}${name(shorter)}: ${reason}`;
+    }
   }
   return undefined;
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { KeyValue } from "../../protocol/messages.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { DEFAULT_SHARDS } from "../../src/settings/config.ts";
+import { DEFAULT_SHARDS } from "../../src/settings/cluster-settings.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { releasedSources } from "./earlier-release.ts";
 import { runProgram } from "./run-program.ts";

@@ -19,7 +19,8 @@ import { groupId, type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts
 import type { ClientRequest, KeyValue } from "../../protocol/messages.ts";
 import { TRUSTED_MS } from "../../src/cluster/cluster-clock.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { DEFAULT_HISTORY_MS, memberAt } from "../../src/settings/config.ts";
+import { memberAt } from "../../src/settings/config.ts";
+import { PLAIN_SETTINGS } from "../../src/settings/plain-settings.ts";
 import { DEFAULT_TIMING_OPTIONS, DEFAULT_TIMINGS } from "../../src/settings/timings.ts";
 import { show } from "../support/history.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
@@ -232,7 +233,10 @@ class Simulation {
           leaseDriftPercent: profile.leaseDriftPercent,
           lostAfterMs: profile.lostAfterMs,
           redisOutage: profile.queues?.reconnects ? "reconnect" : undefined,
-          historyMs: watch === undefined || (watch.hasForgetfulNode && number === 0) ? 0 : DEFAULT_HISTORY_MS,
+          historyMs:
+            watch === undefined || (watch.hasForgetfulNode && number === 0)
+              ? 0
+              : PLAIN_SETTINGS.historyMs.default,
           repairsLeaderless: profile.scenario !== "hints",
           coldDisk: cold && drawColdDisk(streamOf(seed, `disk of ${member.host}`), cold, faultsLeftMs),
           sizes: profile.sizes,

@@ -16,14 +16,14 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import { NO_REQUIREMENTS, type Requirement, storedRequirements } from "../../../protocol/requirements.ts";
 import type { Env, FileSystem } from "../../env/env.ts";
 import { parseAddress } from "../../lib/address.ts";
-import { type ClusterSettings, faultOfSettings } from "../../settings/cluster-settings.ts";
 import {
-  addressOf,
+  type ClusterSettings,
   DEFAULT_REPLICAS,
   DEFAULT_SHARDS,
   DEFAULT_VIRTUAL_NODES,
-  type NodeConfig,
-} from "../../settings/config.ts";
+  faultOfSettings,
+} from "../../settings/cluster-settings.ts";
+import { addressOf, type NodeConfig } from "../../settings/config.ts";
 import { StartError } from "../../settings/start-error.ts";
 
 import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";

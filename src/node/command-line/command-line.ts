@@ -70,7 +70,7 @@ function expandPaths(command: Command): void {
 export function numberOption(flag: string, text: string | undefined, max: number): number | undefined {
   if (text === undefined) return undefined;
   try {
-    return numberFrom(1, max)(text);
+    return numberFrom(1, max).parse(text);
   } catch (error) {
     if (error instanceof SettingError) throw new Stop(`${flag} ${error.message}`);
     throw error;

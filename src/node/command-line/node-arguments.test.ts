@@ -6,6 +6,7 @@ import { version } from "../../../package.json";
 import { nodeId } from "../../../protocol/ids.ts";
 import { MOVE_LIMITS } from "../../placement/plan.ts";
 import { moveLimitsOf, type NodeConfig } from "../../settings/config.ts";
+import { withDefaults } from "../../settings/plain-settings.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../settings/timings.ts";
 import { parseNodeConfig } from "./node-arguments.ts";
 
@@ -55,12 +56,23 @@ describe("flags", () => {
       address: "127.0.0.1:7001",
       labels: {},
       members: [],
-      shards: undefined,
-      replicas: undefined,
-      virtualNodes: undefined,
-      redirect: "forward",
-      logLevel: "info",
       timings: DEFAULT_TIMING_OPTIONS,
+    });
+  });
+
+  test("a plain setting that is not set has its default", () => {
+    const flags = ["--id", "n1", "--reset-function-variables", "--history-ms", "2000"];
+    expect(withDefaults(configOf(...flags))).toMatchObject({
+      resetFunctionVariables: true,
+      historyMs: 2000,
+      historyMib: 256,
+      moveMibPerSecond: 64,
+      redirect: "forward",
+      redisOutage: "errors",
+      reportStandalone: false,
+      sentinelNames: ["mymaster"],
+      groups: undefined,
+      logLevel: "info",
     });
   });
 
@@ -97,9 +109,9 @@ describe("flags", () => {
   });
 
   test("the bandwidth limit for moving replicas is in MiB per second", () => {
-    expect(moveLimitsOf(configOf("--id", "n1"))).toEqual(MOVE_LIMITS);
+    expect(moveLimitsOf(withDefaults(configOf("--id", "n1")))).toEqual(MOVE_LIMITS);
     const slow = configOf("--id", "n1", "--move-mib-per-second", "2");
-    expect(moveLimitsOf(slow)).toEqual({ ...MOVE_LIMITS, bytesPerSecond: 2 * 1024 * 1024 });
+    expect(moveLimitsOf(withDefaults(slow))).toEqual({ ...MOVE_LIMITS, bytesPerSecond: 2 * 1024 * 1024 });
   });
 
   test("a member takes its address from --peers", () => {

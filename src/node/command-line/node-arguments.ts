@@ -134,11 +134,6 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   if (replaces === id) {
     throw new Stop(`${id} cannot replace itself: give the new node a new --id and an empty data directory`);
   }
-  if (settings.get("reportStandalone") === true && settings.get("redirect") === "moved") {
-    throw new Stop(
-      "--report-standalone and --redirect moved exclude each other: only cluster clients follow MOVED",
-    );
-  }
   return {
     id,
     host,
@@ -151,22 +146,8 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
     supersedeStart: settings.get("supersedeStart"),
-    shards: settings.get("shards"),
-    replicas: settings.get("replicas"),
-    groups: settings.groups(),
-    virtualNodes: settings.get("virtualNodes"),
-    moveMibPerSecond: settings.get("moveMibPerSecond"),
-    historyMs: settings.get("historyMs"),
-    historyMib: settings.get("historyMib"),
-    redirect: settings.getOrDefault("redirect"),
-    redisOutage: settings.get("redisOutage"),
-    sentinelNames: settings.get("sentinelNames"),
-    sentinelMaster: settings.get("sentinelMaster"),
-    reportStandalone: settings.get("reportStandalone"),
-    resetFunctionVariables: settings.get("resetFunctionVariables"),
+    ...settings.plain(),
     ...securityOf(settings, known?.security),
-    logLevel: settings.getOrDefault("logLevel"),
-    logFormat: settings.get("logFormat"),
     timings: settings.timings(),
   };
 }

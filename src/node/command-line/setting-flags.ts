@@ -6,6 +6,7 @@ import {
   type SettingTexts,
   type SettingValue,
 } from "../../settings/node-settings.ts";
+import { type GivenSettings, PLAIN_KEYS, withDefaults } from "../../settings/plain-settings.ts";
 import { flagOf, type Setting, SettingError } from "../../settings/setting.ts";
 import {
   DEFAULT_TIMING_OPTIONS,
@@ -20,20 +21,15 @@ import { readSettingsVariables, type Variables, variableOf } from "./settings-va
 /** Adds a flag for each of these settings. */
 export function addSettingFlags(command: Command, keys: readonly SettingKey[] = allSettings()): Command {
   for (const key of keys) {
-    const {
-      default: byDefault,
-      help,
-      isRepeatable,
-      isSwitch,
-      negationHelp,
-      placeholder,
-    } = NODE_SETTINGS[key] as Setting<unknown>;
-    if (isSwitch === true) {
+    const row: Setting<unknown> = NODE_SETTINGS[key];
+    const { help, isRepeatable, negationHelp, placeholder } = row;
+    if (placeholder === undefined) {
       command.option(`--${flagOf(key)}`, help);
       if (negationHelp !== undefined) command.option(`--no-${flagOf(key)}`, negationHelp);
       continue;
     }
     const flag = `--${flagOf(key)} <${placeholder}>`;
+    const byDefault = row.default ?? row.defaultText;
     const text = byDefault === undefined ? help : `${help} (default: ${byDefault})`;
     if (isRepeatable === true) {
       command.option(flag, text, (value: string, earlier?: string) =>
@@ -113,14 +109,21 @@ export class Settings {
     });
   }
 
-  /** Throws `Stop` if there are more groups than shards. */
-  groups(): number | "auto" | undefined {
-    const groups = this.get("groups");
-    const shards = this.getOrDefault("shards");
-    if (typeof groups !== "number" || groups <= shards) return groups;
-    throw new Stop(
-      `${this.nameOf("groups")} must not exceed the number of shards (${shards}), found ${groups}`,
-    );
+  /** The plain settings that are set. Throws `Stop` if one is invalid, or if two contradict each other. */
+  plain(): GivenSettings {
+    const given: GivenSettings = Object.fromEntries(PLAIN_KEYS.map((key) => [key, this.get(key)]));
+    const { groups, shards, redirect, reportStandalone } = withDefaults(given);
+    if (typeof groups === "number" && groups > shards) {
+      throw new Stop(
+        `${this.nameOf("groups")} must not exceed the number of shards (${shards}), found ${groups}`,
+      );
+    }
+    if (reportStandalone && redirect === "moved") {
+      throw new Stop(
+        "--report-standalone and --redirect moved exclude each other: only cluster clients follow MOVED",
+      );
+    }
+    return given;
   }
 
   /** All timings. Throws `Stop` if they contradict each other. */

@@ -62,8 +62,11 @@ export interface RedisServerDependencies {
   readonly redelivers: RedisConnectionServer["redelivers"];
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
-  readonly redirect?: RedirectMode;
-  readonly resetFunctionVariables?: boolean | undefined;
+  /** The node passes all its plain settings. These are the ones that the Redis server reads. */
+  readonly nodeSettings: {
+    readonly redirect: RedirectMode;
+    readonly resetFunctionVariables: boolean;
+  };
   readonly outage: OutageOptions;
   readonly sentinel: SentinelOptions;
   readonly work: WorkMeter;
@@ -163,7 +166,7 @@ export class RedisServer implements RedisConnectionServer {
     this.functions = new FunctionCache(this);
     this.subscriptions = new Subscriptions(work);
     this.sentinel = new Sentinel(this, deps.sentinel);
-    this.redirect = deps.redirect ?? "forward";
+    this.redirect = deps.nodeSettings.redirect;
     this.outage = deps.outage;
     this.blocked = new BlockedClients(this.clock, this.cluster);
     this.monitors = new Monitors(this);
@@ -190,7 +193,7 @@ export class RedisServer implements RedisConnectionServer {
       for (const connection of this.#connections.values()) connection.connection.queueFlush();
     });
     this.keyCounts = new KeyCounts(this);
-    this.commandRunner = createRunner(this, this.log, deps.resetFunctionVariables === true);
+    this.commandRunner = createRunner(this, this.log, deps.nodeSettings.resetFunctionVariables);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
     this.settlements = new Settlements({
       clock: deps.env.clock,

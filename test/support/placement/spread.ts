@@ -4,7 +4,7 @@ import { groupCountFor } from "../../../src/placement/group-count.ts";
 import { ledBy, preferredLeaders } from "../../../src/placement/leaders.ts";
 import { placeGroups } from "../../../src/placement/place-groups.ts";
 import { afterMove, neededMoves, type PlacementView, type PlanNode } from "../../../src/placement/plan.ts";
-import { DEFAULT_VIRTUAL_NODES } from "../../../src/settings/config.ts";
+import { DEFAULT_VIRTUAL_NODES } from "../../../src/settings/cluster-settings.ts";
 
 /** By group: its voters, the leader first. */
 export type Sets = readonly (readonly NodeId[])[];

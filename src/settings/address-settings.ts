@@ -1,0 +1,85 @@
+/** The settings that say where a node listens, and where clients and other nodes reach it. */
+import { parseAddress } from "../lib/address.ts";
+import { DEFAULT_HOST, DEFAULT_PORT } from "./config.ts";
+import { MAY_DIFFER, NO_COST, numberFrom, SettingError, setting, syntax } from "./setting.ts";
+
+const PORT = numberFrom(1, 65_535, "port");
+const HOST = syntax("host", "a host name or an address", (text) =>
+  text !== "" && !/[\s[\]]/.test(text) ? text : undefined,
+);
+const ADDRESS = syntax("address", "host:port", (text) =>
+  parseAddress(text) === undefined ? undefined : text,
+);
+const HOST_NAMES = "host names without scheme or port";
+const MOVES_THE_NODE =
+  "Yes. If the address of the node changes, restart the node without `--peers`, and give your clients the new address.";
+const EXPOSES_THE_NODE =
+  "Every machine that reaches this address can use the node, unless you [require a login](#require-auth).";
+
+export const ADDRESS_SETTINGS = {
+  port: setting({
+    ...PORT,
+    help: "port for Redis clients, Flotilla's own clients and other nodes",
+    details: "If you pass `--peers`, the node uses the port of its own entry in that list.",
+    default: DEFAULT_PORT,
+    cost: NO_COST,
+    rollingRestart: MOVES_THE_NODE,
+    isRemembered: true,
+  }),
+  host: setting({
+    ...HOST,
+    help: "address on which this node listens; 0.0.0.0 means all addresses of the machine",
+    defaultText: `the host of this node in --peers, or else ${DEFAULT_HOST}`,
+    cost: EXPOSES_THE_NODE,
+    rollingRestart: MOVES_THE_NODE,
+    isRemembered: true,
+  }),
+  advertise: setting({
+    ...ADDRESS,
+    help: "host:port at which clients and other nodes reach this node",
+    details:
+      "A node that joins a cluster with `--host 0.0.0.0` needs this setting, because other machines cannot connect to 0.0.0.0.",
+    defaultText: "the entry of this node in --peers, or else --host and --port",
+    cost: NO_COST,
+    rollingRestart: MOVES_THE_NODE,
+    isRemembered: true,
+  }),
+  httpPort: setting({
+    ...PORT,
+    help: "port for the web console, the HTTP API, metrics and health probes",
+    details: "The port must differ from `--port`. The other HTTP settings need this setting.",
+    defaultText: "no HTTP port",
+    cost: "The HTTP API gives access to the data, so protect this port like the main port.",
+    rollingRestart: MAY_DIFFER,
+  }),
+  httpBind: setting({
+    ...HOST,
+    help: "address on which the HTTP port listens",
+    defaultText: "the same as --host",
+    cost: EXPOSES_THE_NODE,
+    rollingRestart: MAY_DIFFER,
+  }),
+  httpAdvertise: setting({
+    ...ADDRESS,
+    help: "host:port at which HTTP clients reach this node when another node redirects them",
+    defaultText: "the host of --advertise, and --http-port",
+    cost: NO_COST,
+    rollingRestart: MAY_DIFFER,
+  }),
+  httpHosts: setting({
+    placeholder: "list",
+    range: `${HOST_NAMES}, separated by commas`,
+    parse: parseHostNames,
+    help: "further names that the Host header of an HTTP request may contain, such as the name of a load balancer: name,name,...",
+    cost: NO_COST,
+    rollingRestart: MAY_DIFFER,
+    isRepeatable: true,
+  }),
+};
+
+function parseHostNames(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  const invalid = names.find((name) => !/^[\w.-]+$/.test(name));
+  if (invalid === undefined) return names;
+  throw new SettingError(`must list ${HOST_NAMES}, found "${invalid}"`);
+}

@@ -1,0 +1,223 @@
+/**
+ * The settings whose values reach the node as they were parsed. To add one, add its row to a table here, and
+ * read `services.settings.<key>` where the value is needed. Then run `bun run reference`.
+ */
+import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
+import { LOG_FORMATS, LOG_LEVELS } from "../env/env.ts";
+import { MOVE_LIMITS } from "../placement/plan.ts";
+import {
+  DEFAULT_REPLICAS,
+  DEFAULT_SHARDS,
+  DEFAULT_VIRTUAL_NODES,
+  isShardCount,
+  VIRTUAL_NODES_MAX,
+} from "./cluster-settings.ts";
+import {
+  MAY_DIFFER,
+  NO_COST,
+  numberFrom,
+  oneOf,
+  SAME_ON_ALL_NODES,
+  SettingError,
+  SWITCH,
+  setting,
+  syntax,
+  wholeNumber,
+} from "./setting.ts";
+
+const MIB = 1024 * 1024;
+const MOVE_MIB_PER_SECOND_MAX = 65_536;
+const WEEK_MS = 604_800_000;
+/** The log is kept in whole segments, and watchers need two of them. */
+const HISTORY_MIB_MIN = 128;
+const HISTORY_MIB_MAX = 16_384;
+const SENTINEL_NAMES = "names of visible ASCII characters";
+
+/** An existing cluster keeps its own values. A node compares them only with the settings that are set. */
+export const NEW_CLUSTER_SETTINGS = {
+  shards: setting({
+    ...syntax("number", `a power of two from 1 to ${SHARDS_MAX}`, (text) => {
+      const shards = wholeNumber(text);
+      return shards !== undefined && isShardCount(shards) ? shards : undefined;
+    }),
+    help: `number of shards into which a new cluster divides its keys: a power of two up to ${SHARDS_MAX}`,
+    details:
+      "A cluster needs at least as many shards as it will have nodes. The default suits up to about 60 nodes. For a larger cluster, use `--shards 256 --groups auto`.",
+    default: DEFAULT_SHARDS,
+    cost: "An ordered scan reads from every shard, so more shards make short scans slower. With `--shards` but without `--groups`, each shard gets its own Raft group, which makes writes slower.",
+    rollingRestart:
+      "No. The number of shards never changes, and a node refuses to start with another number.",
+    isRemembered: true,
+  }),
+  groups: setting({
+    ...syntax<number | "auto">("number", "auto or a number from 1 to the number of shards", (text) => {
+      if (text.toLowerCase() === "auto") return "auto";
+      const groups = wholeNumber(text);
+      return groups !== undefined && groups >= 1 && groups <= SHARDS_MAX ? groups : undefined;
+    }),
+    help: "number of Raft groups of a new cluster; with auto, the groups split as nodes join",
+    details: "If you give a number, the groups split only when you run `flotilla split`.",
+    defaultText: "auto, but one group per shard if you pass --shards or --redirect moved",
+    cost: "More groups let more nodes execute writes. However, fewer writes then share a log entry, and a transaction or script across groups is slower. Groups never merge.",
+    rollingRestart:
+      "No. A node refuses to start with another value. To get more groups in a running cluster, use `flotilla split`.",
+    isRemembered: true,
+  }),
+  replicas: setting({
+    ...numberFrom(1, REPLICAS_MAX),
+    help: "number of nodes that store each shard of a new cluster",
+    details:
+      "A cluster with three replicas survives the failure of one node. With five replicas, it survives two failures.",
+    default: DEFAULT_REPLICAS,
+    cost: "Each replica stores a full copy of its shards, and each write waits for a majority of the replicas.",
+    rollingRestart:
+      "No. A member of an existing cluster ignores another value and logs a warning. Use `flotilla replicas` to [change the number](../operations.md#change-the-number-of-replicas).",
+    isRemembered: true,
+  }),
+  virtualNodes: setting({
+    ...numberFrom(1, VIRTUAL_NODES_MAX),
+    help: "number of positions that each node of a new cluster has on the hash ring, which assigns shards to nodes",
+    default: DEFAULT_VIRTUAL_NODES,
+    cost: "With more positions, the cluster needs more CPU time to plan where replicas belong.",
+    rollingRestart: "No. A node refuses to start with another number.",
+    isRemembered: true,
+  }),
+};
+
+export const REDIS_SETTINGS = {
+  redirect: setting({
+    ...oneOf(["forward", "moved"]),
+    help: "how this node handles a request for the keys of another node: forward passes the request on, and moved redirects the client",
+    details: "With `moved`, Redis clients get the error `MOVED`, and HTTP clients get the status 307.",
+    default: "forward",
+    cost: "`forward` adds a network round trip between the two nodes. `moved` works only with Redis Cluster clients, and not behind a load balancer.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  redisOutage: setting({
+    ...oneOf(["errors", "reconnect"]),
+    help: "how Redis clients learn of an outage: errors sends an error, and reconnect makes most libraries send the command again",
+    details:
+      "With `errors`, clients get `CLUSTERDOWN`, `TRYAGAIN` or `TIMEOUT`. With `reconnect`, the node replies `LOADING` instead of the first two errors, and closes the connection instead of replying `TIMEOUT`. " +
+      "[Job queues](../job-queues.md) need `reconnect`.",
+    default: "errors",
+    cost: "With `reconnect`, a library may resend a write that has already taken effect, so the write can happen twice.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  sentinelNames: setting({
+    placeholder: "list",
+    range: `${SENTINEL_NAMES}, separated by commas`,
+    parse: parseSentinelNames,
+    help: "master names that SENTINEL MASTERS lists: name,name,...",
+    details:
+      "Most Sentinel clients work with any master name. redis-py and Celery need a name from this list.",
+    default: ["mymaster"],
+    cost: NO_COST,
+    rollingRestart: SAME_ON_ALL_NODES,
+    isRepeatable: true,
+  }),
+  sentinelMaster: setting({
+    ...oneOf(["spread", "leader"]),
+    help: "which node Sentinel names as the master: spread chooses a node by the client's IP address, and leader names the same node to all clients",
+    details:
+      "The two modes differ only in a cluster with more than three nodes, more nodes than replicas, and several Raft groups. See [Sentinel in larger clusters](../redis.md#sentinel-in-larger-clusters).",
+    default: "spread",
+    cost: "With `leader`, one node handles the connections of all Sentinel clients, which limits the throughput of the cluster.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  reportStandalone: setting({
+    ...SWITCH,
+    help: "present this node as a standalone Redis server: refuse CLUSTER, and report cluster_enabled:0 in INFO",
+    details: "Use this setting for tools that would otherwise switch to their Redis Cluster mode.",
+    cost: "Redis Cluster clients cannot use the node. You cannot combine the setting with `--redirect moved`.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  resetFunctionVariables: setting({
+    ...SWITCH,
+    help: "reset the variables of a Lua library before a function call is repeated, if the node cannot restore their earlier values",
+    details:
+      "A node sometimes discards a function call and runs it again, for example when the call meets a locked key. " +
+      "The node first restores the variables of the library from a copy, but it cannot copy large tables or coroutines. " +
+      "Without this setting, a library that has no copy keeps the changes of the discarded call.",
+    cost: "A reset loads the library again, so the library loses everything that it had cached in its variables.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+};
+
+export const STORAGE_SETTINGS = {
+  historyMs: setting({
+    ...numberFrom(1000, WEEK_MS, "ms"),
+    help: "how long this node keeps past changes, so that watchers and continuous backups can resume; --history-mib can shorten this time",
+    details:
+      "The node drops older changes earlier if they exceed `--history-mib`, or a quarter of the free disk space. " +
+      "After a longer interruption, a watcher or a continuous backup cannot continue where it stopped.",
+    default: 300_000,
+    cost: "A longer history takes more disk space, up to `--history-mib`.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  historyMib: setting({
+    ...numberFrom(HISTORY_MIB_MIN, HISTORY_MIB_MAX),
+    help: "disk space in MiB for the past changes that this node keeps for watchers, continuous backups and replicas that lag behind",
+    details: "A replica that lags behind by more than this amount gets a full copy of its shards instead.",
+    default: 256,
+    cost: "A larger history makes the node start more slowly. The index of the history takes up to a third of this size in memory.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+  moveMibPerSecond: setting({
+    ...numberFrom(1, MOVE_MIB_PER_SECOND_MAX),
+    help: "bandwidth in MiB per second that the whole cluster may use to move replicas between nodes",
+    details: "The value also limits how fast this node sends copies of its shards to other nodes.",
+    default: MOVE_LIMITS.bytesPerSecond / MIB,
+    cost: "A higher limit leaves less disk and network bandwidth for clients while replicas move. With a lower limit, the cluster needs longer to replace a lost replica.",
+    rollingRestart: SAME_ON_ALL_NODES,
+  }),
+};
+
+export const LOG_SETTINGS = {
+  logLevel: setting({
+    ...oneOf(LOG_LEVELS, "level"),
+    help: `lowest severity of the messages that this node logs: ${LOG_LEVELS.join(", ")}`,
+    default: "info",
+    cost: "`debug` makes the log much larger.",
+    rollingRestart: MAY_DIFFER,
+  }),
+  logFormat: setting({
+    ...oneOf(LOG_FORMATS, "format"),
+    help: "format of the log: text, or json for one JSON object per line",
+    default: "text",
+    cost: NO_COST,
+    rollingRestart: MAY_DIFFER,
+  }),
+};
+
+export const PLAIN_SETTINGS = {
+  ...NEW_CLUSTER_SETTINGS,
+  ...REDIS_SETTINGS,
+  ...STORAGE_SETTINGS,
+  ...LOG_SETTINGS,
+};
+
+type Rows = typeof PLAIN_SETTINGS;
+
+/** The value of each plain setting. A setting without a default is `undefined` unless it is set. */
+export type PlainSettings = {
+  readonly [Key in keyof Rows]:
+    | ReturnType<Rows[Key]["parse"]>
+    | (Rows[Key] extends { readonly default: unknown } ? never : undefined);
+};
+
+/** The plain settings that are set. */
+export type GivenSettings = { readonly [Key in keyof Rows]?: PlainSettings[Key] | undefined };
+
+export const PLAIN_KEYS = Object.keys(PLAIN_SETTINGS) as readonly (keyof Rows)[];
+
+export function withDefaults(given: GivenSettings): PlainSettings {
+  const entries = PLAIN_KEYS.map((key) => [key, given[key] ?? PLAIN_SETTINGS[key].default]);
+  return Object.fromEntries(entries) as PlainSettings;
+}
+
+function parseSentinelNames(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  const invalid = names.find((name) => !/^[!-~]+$/.test(name));
+  if (invalid === undefined) return [...new Set(names)];
+  throw new SettingError(`must list ${SENTINEL_NAMES}, found ${JSON.stringify(invalid)}`);
+}
