@@ -58,9 +58,9 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     );
 
   /** Runs the documented commands that create certificates, and returns their directory. */
-  async function certificates(network: ContainerNetwork, text: string): Promise<string> {
+  async function certificates(network: ContainerNetwork, text: string, page?: string): Promise<string> {
     const directory = network.volume("workstation");
-    await Bun.$`sh -ec ${documented(text)}`
+    await Bun.$`sh -ec ${documented(text, page)}`
       .cwd(directory)
       .env({ PATH: `${programs}:${process.env.PATH}` })
       .quiet();
@@ -120,7 +120,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
   );
 
   scenario("the checklist works where a server's own name is a loopback address", async (network) => {
-    const directory = dirname(await certificates(network, "certs node n$i"));
+    const directory = dirname(await certificates(network, "certs init", "security.md"));
     const ipOf = (number: number): string => `192.0.2.${99 + number}`;
     const servers: Container[] = [];
     for (const own of [1, 2, 3, 4]) {
@@ -251,7 +251,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
   });
 
   scenario("systemd: the unit's command and configuration file run a cluster with TLS", async (network) => {
-    const certs = await certificates(network, "db$i.example");
+    const certs = await certificates(network, "certs init", "security.md");
     createUserCertificate(certs, "backup");
     const [program, ...args] = /^ExecStart=(.*)$/m
       .exec(deployFile("systemd/flotilla.service"))![1]!

@@ -1,5 +1,6 @@
 /**
- * Runs the commands of "From Redis to production" in `docs/deployment.md`. Only hosts and ports are replaced.
+ * Runs the commands of "From Redis to production" in `docs/deployment.md`, whose first step is in
+ * `docs/security.md`. Only hosts and ports are replaced.
  */
 
 import { expect, test } from "bun:test";
@@ -9,6 +10,7 @@ import { Redis } from "ioredis";
 import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import { ROOT } from "../house/source-files.ts";
 import { TestStore } from "../support/backups.ts";
+import { documented } from "../support/deploy/image.ts";
 import { eventually } from "../support/eventually.ts";
 import { untilCurrent } from "../support/followed-backup.ts";
 import { SOURCE_OPTIONS } from "../support/followed-redis.ts";
@@ -40,7 +42,7 @@ test.skipIf(usualPeer === undefined)(
       ["SET", "page", "cached"],
     ]);
     const ports = freePorts(8);
-    const lines = blocks("sh")
+    const lines = [documented("certs init", "security.md"), ...blocks("sh")]
       .flatMap((code) =>
         code
           .replaceAll(/ \\\n */g, " ")

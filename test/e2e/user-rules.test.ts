@@ -34,7 +34,7 @@ async function logsIn(user: string, password: Word): Promise<boolean> {
   return (await client.call("AUTH", user, password)) === "+OK";
 }
 
-test("the application user of docs/security.md may send ROLE, and cannot change functions", async () => {
+test("the application user of docs/security.md can follow a failover, and cannot change functions", async () => {
   const guide = readFileSync(join(import.meta.dir, "../../docs/security.md"), "utf8");
   using client = await connectWith(
     /user set shop --new-password -- (.*)/.exec(guide)![1]!.replaceAll("'", ""),
@@ -46,6 +46,7 @@ test("the application user of docs/security.md may send ROLE, and cannot change 
   expect(await client.call("FUNCTION", "LIST")).toContain("guide");
   for (const args of [["LOAD", "REPLACE", library], ["RESTORE", ""], ["DELETE", "guide"], ["FLUSH"]])
     expect(await client.call("FUNCTION", ...args)).toStartWith("-NOPERM");
+  expect(await client.call("SUBSCRIBE", "+switch-master")).toContain("subscribe\r\n$14\r\n+switch-master");
 });
 
 test.each([
