@@ -1,5 +1,5 @@
 /**
- * The compiler compares the answers of a cluster with the shapes in `docs/internals/formats/json-output.md`.
+ * The compiler compares the answers of a cluster with the shapes in `docs/reference/json-output.md`.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -13,7 +13,7 @@ import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const page = readFileSync(join(ROOT, "docs/internals/formats/json-output.md"), "utf8");
+const page = readFileSync(join(ROOT, "docs/reference/json-output.md"), "utf8");
 const types = /^```ts\n(.*?)^```$/ms.exec(page)![1]!;
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
 

@@ -1,4 +1,4 @@
-/** Writes JSON Lines. `docs/internals/formats/export.md` describes the records. */
+/** Writes JSON Lines. `docs/reference/file-formats.md` describes the records. */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { formatId } from "../../data/stream/id.ts";
 import type { FileHandle } from "../../env/env.ts";
