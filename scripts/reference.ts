@@ -5,9 +5,12 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { redisCommandsPage } from "./reference/redis-commands.ts";
 
 /** The generator of each page, by the page's file name. A generator returns Markdown. */
-const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {};
+const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
+  "redis-commands.md": redisCommandsPage,
+};
 
 export const DIRECTORY = join(import.meta.dir, "../docs/reference");
 export const PAGES: readonly string[] = Object.keys(GENERATORS);

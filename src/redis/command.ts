@@ -66,6 +66,18 @@ export interface CommandRow {
   readonly tips?: readonly string[];
   /** One sentence for COMMAND DOCS and HELP. */
   readonly summary: string;
+  /**
+   * How the command differs from Redis, for `docs/reference/redis-commands.md`. Each item has complete
+   * sentences in Markdown. After a change of a row, run `bun run reference`.
+   */
+  readonly differences?: readonly string[];
+  /**
+   * Set for a command that Flotilla knows and always refuses: the error reply. Use a function of `refusal.ts`
+   * to set it. Such a row needs no other function, because the connection sends this error.
+   */
+  readonly refusal?: string;
+  /** The command replies OK and does nothing. */
+  readonly hasNoEffect?: true;
   /** The arguments after the command's name, in the notation of `syntax.ts`: `key [EX seconds:integer]`. */
   readonly syntax?: string;
   readonly subcommands?: readonly CommandRow[];

@@ -147,12 +147,10 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "info monitor lolwut shutdown bgsave failover client|list command|list acl|cat acl|log acl|genpass": [""],
 };
 
+/** Supported commands whose samples fail, because they need an earlier command or the id of a node. */
 const ERRORS: Readonly<Record<string, RegExp>> = {
   "client|caching": /tracking mode/,
   "exec discard": /without MULTI/,
-  "object|freq": /LFU/,
-  "script|kill function|kill": /NOTBUSY/,
-  "config|rewrite acl|load": /file/,
   "cluster|replicas cluster|slaves": /Unknown node/,
 };
 
@@ -186,13 +184,13 @@ function argumentsOf({ name, row, subcommands }: Command): readonly string[] {
 function sampleOf(command: Command, args: string): CommandSample {
   const text = `${command.name.replace("|", " ")} ${args}`.trim();
   const words = text.split(" ");
-  const isUnsupported = command.row.summary.startsWith("Returns an error");
+  const { refusal } = command.row;
   return {
     command,
     text,
     keyUses: words.flatMap((word) => (KEY.exec(word)?.[1] as KeyUse | undefined) ?? []),
     type: typeOf(command),
-    error: entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined),
+    error: refusal === undefined ? entryOf(ERRORS, command.name) : new RegExp(RegExp.escape(refusal)),
     changesConnection: CHANGES_CONNECTION.test(command.name),
     args: (names) => {
       const keys = [...names.keys];

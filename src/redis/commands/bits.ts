@@ -5,6 +5,7 @@ import type { CommandRow } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysFrom } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
+import { CHECKS_KEY_FIRST } from "./shared-differences.ts";
 import { checkLength, getString } from "./string-value.ts";
 
 export const BIT_COMMANDS: readonly CommandRow[] = [
@@ -50,6 +51,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     keys: [keyAt(1, "RO", "access")],
     summary: "Counts the set bits of a value or a part of it.",
+    differences: [CHECKS_KEY_FIRST],
     syntax: "key [start:integer end:integer [BYTE | BIT]]",
     execute: (transaction, args, reply) => {
       const value = getString(transaction, args[1]!);
@@ -62,6 +64,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     keys: [keyAt(1, "RO", "access")],
     summary: "Returns the position of the first bit that is set, or clear.",
+    differences: [CHECKS_KEY_FIRST],
     syntax: "key bit:integer [start:integer [end:integer [BYTE | BIT]]]",
     execute: (transaction, args, reply) => {
       const bit = integer(args[2]!);

@@ -1,4 +1,5 @@
 /** DELEX and DIGEST of Redis 8.4, and DELIFEQ of Valkey 9. */
+
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Arguments } from "../arguments.ts";
@@ -7,6 +8,7 @@ import { CommandError, wrongArity } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { SHAPE } from "../reply-shapes.ts";
+import { CONDITION_READS } from "./shared-differences.ts";
 import { getString } from "./string-value.ts";
 import { compareAndSet } from "./strings.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption, digestOf } from "./value-conditions.ts";
@@ -21,6 +23,7 @@ export const CONDITIONAL_DELETE_COMMANDS: readonly CommandRow[] = [
     keyUse: (args) => (args.length > 2 ? "both" : "write"),
     feature: "redis74",
     summary: "Deletes a key if its value or digest meets a condition; returns 1 if it did.",
+    differences: [CONDITION_READS],
     syntax: `key [${CONDITION_SYNTAX}]`,
     translate: (args) => ({
       request: { kind: "delete", stamp: NO_SESSION, key: args[1]! },
@@ -35,6 +38,7 @@ export const CONDITIONAL_DELETE_COMMANDS: readonly CommandRow[] = [
     keys: [keyAt(1, "RW", "access", "delete")],
     feature: "redis74",
     summary: "Deletes a key if it has the given value; returns 1 if it did.",
+    differences: ["The command needs the permission to read the key."],
     syntax: "key value",
     translate: (args) => compareAndSet(args, undefined),
   },

@@ -27,9 +27,23 @@ export const COPY: CommandRow = {
   keys: [keyAt(1, "RO", "access"), keyAt(2, "OW", "update")],
   alsoReads: true,
   summary: "Copies a key with its expiry.",
+  differences: [
+    "A collection may have at most 128 MiB, as `MEMORY USAGE` reports it. If the two keys belong to" +
+      " different Raft groups, the limit is 12 MiB.",
+    "A copy to another database is not atomic: it misses a change of the source between its read " +
+      "and its write.",
+    "A copy to another database works only outside of transactions and scripts, and takes at most " +
+      "12 MiB and 250,000 elements.",
+  ],
   syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
   execute: copy,
 };
+
+const RENAME_LIMITS = [
+  "A collection that moves to another shard may have at most 128 MiB, as `MEMORY USAGE` reports " +
+    "it. If it moves to another Raft group, the limit is 12 MiB.",
+  "There is no size limit if both names have the same `{hash tag}`, or in the databases 1 to 15.",
+];
 
 export const COPY_COMMANDS: readonly CommandRow[] = [
   {
@@ -38,6 +52,7 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     flags: ["write"],
     keys: [keyAt(1, "RW", "access", "delete"), keyAt(2, "OW", "update")],
     summary: "Renames a key. It replaces a key that has the new name.",
+    differences: RENAME_LIMITS,
     syntax: "key newkey:key",
     execute: (transaction, [, from, to], reply) => {
       rename(transaction, from!, to!, true);
@@ -50,6 +65,7 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "access", "delete"), keyAt(2, "OW", "insert")],
     summary: "Renames a key if no key has the new name.",
+    differences: RENAME_LIMITS,
     syntax: "key newkey:key",
     execute: (transaction, [, from, to], reply) =>
       reply.integer(rename(transaction, from!, to!, false) ? 1 : 0),

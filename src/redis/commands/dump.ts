@@ -18,6 +18,11 @@ export const DUMP: CommandRow = {
   keys: [keyAt(1, "RO", "access")],
   tips: ["nondeterministic_output"],
   summary: "Returns a value in Redis' format for RESTORE.",
+  differences: [
+    "The payload has the format of Redis 7.0. The payload of a hash whose fields expire needs Redis" +
+      " 7.4 or later, and Valkey refuses it.",
+    "A collection may have at most 16 MiB.",
+  ],
   syntax: "key",
   execute: (transaction, args, reply) => dump(transaction, args[1]!, reply, 10),
 };
@@ -29,6 +34,13 @@ export const RESTORE: CommandRow = {
   keys: [keyAt(1, "OW", "update")],
   categories: ["keyspace", "dangerous"],
   summary: "Creates a key from what DUMP returned.",
+  differences: [
+    "The command reads the payloads of Redis 6.2 to 8.8 and of Valkey 9, except those of arrays and" +
+      " of module types.",
+    "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements.",
+    "The node serves no other request during the command, so move a large collection in parts.",
+    "`IDLETIME` and `FREQ` are accepted and have no effect.",
+  ],
   syntax:
     "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
   execute: restore,

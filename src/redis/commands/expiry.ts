@@ -1,4 +1,5 @@
 /** Commands on the expiry of keys. */
+
 import { ANY_DEADLINE, type DeadlineCondition, NO_SESSION } from "../../../protocol/messages.ts";
 import { type Arguments, optionName, shownText } from "../arguments.ts";
 import type { CommandRow } from "../command.ts";
@@ -8,6 +9,7 @@ import { SHAPE, type Shape } from "../reply-shapes.ts";
 import type { Scope, Translation } from "../translation.ts";
 import { fanOut } from "../translation.ts";
 import { CLEAR, EXPIRED, type ExpiryChange, isUnit, parseTime, type Unit } from "./expiry-options.ts";
+import { STORES_REPLY } from "./shared-differences.ts";
 
 export const EXPIRY_COMMANDS: readonly CommandRow[] = [
   expireCommand("expire", "EX", "seconds:integer", "Makes a key expire after a number of seconds."),
@@ -95,6 +97,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     summary: "Returns the value of a key, and changes its expiry.",
+    differences: [STORES_REPLY],
     syntax:
       "key [EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | " +
       "PXAT unix-time-milliseconds:unix-time | PERSIST]",
@@ -108,6 +111,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     summary: "Returns the value of a key, and deletes the key.",
+    differences: [STORES_REPLY],
     syntax: "key",
     translate: (args) => changeExpiry(args, EXPIRED, ANY_DEADLINE, SHAPE.oldValue),
   },

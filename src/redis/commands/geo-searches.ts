@@ -38,6 +38,8 @@ const AREA =
 /** What the test of one edge of a polygon counts as work. */
 const EDGE_BYTES = 16;
 
+const POLYGON_LIMIT = "`BYPOLYGON` takes at most 10,000 vertices.";
+
 export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
   {
     name: "geosearch",
@@ -45,6 +47,7 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     flags: ["readonly"],
     keys: [READ],
     summary: "Returns the members within a circle, a box or a polygon.",
+    differences: [POLYGON_LIMIT],
     syntax: `key ${AREA} ${SELECTION} ${DETAILS}`,
     ...searchByOptions(false),
   },
@@ -55,6 +58,7 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     keys: [keyAt(1, "OW", "update"), keyAt(2, "RO", "access")],
     alsoReads: true,
     summary: "Stores the members within a circle, a box or a polygon, and returns their number.",
+    differences: [POLYGON_LIMIT],
     syntax: `destination:key source:key ${AREA} ${SELECTION} [STOREDIST]`,
     ...searchByOptions(true),
   },

@@ -18,6 +18,7 @@ import {
   scanCollection,
   writeEach,
 } from "./collection-parts.ts";
+import { REPEATED_PICKS, SCAN_STEP, SMALL_SCAN } from "./shared-differences.ts";
 
 const READ = [keyAt(1, "RO", "access")];
 const UPDATE = [keyAt(1, "RW", "update")];
@@ -156,6 +157,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns random fields of a hash. A negative count allows repetitions.",
+    differences: [REPEATED_PICKS],
     syntax: "key [count:integer [WITHVALUES]]",
     execute: randomFields,
   },
@@ -166,6 +168,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns the fields and values of a hash in steps.",
+    differences: [SCAN_STEP, SMALL_SCAN],
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]",
     execute: (transaction, args, reply) =>
       scanCollection(

@@ -30,6 +30,9 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     keys: [keysFrom(1, 1, "RW", "access")],
     summary: "Estimates the number of distinct elements in the union of HyperLogLogs.",
+    differences: [
+      "The command does not cache its estimate in the value, so `WATCH` sees no change of the key.",
+    ],
     syntax: "key ...",
     execute: withSketchErrors((transaction, args, reply, { isImport }) => {
       const count = countElements(transaction, args.slice(1));

@@ -31,6 +31,10 @@ export const IMPORT_MARK: CommandRow = {
   feature: "coordinator",
   group: "flotilla",
   summary: "Reads or changes the position of flotilla import --follow in the shard of a key.",
+  differences: [
+    "This command is for the internal use of `flotilla import --follow`. Do not send it from your " +
+      "programs.",
+  ],
   syntax: "key (GET | CLEAR | SET version mark)",
   execute: importMark,
 };

@@ -5,6 +5,7 @@ import { keysFrom } from "../key-specs.ts";
 import { SHAPE } from "../reply-shapes.ts";
 import type { NativeRequest, Translation } from "../translation.ts";
 import { fanOut } from "../translation.ts";
+import { DIVIDED_WHEN_LARGE } from "./shared-differences.ts";
 
 const COUNT_TIPS = ["request_policy:multi_shard", "response_policy:agg_sum"];
 
@@ -16,6 +17,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RM", "delete")],
     tips: COUNT_TIPS,
     summary: "Deletes keys, and returns how many existed.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
     translate: deleteKeys,
   },
@@ -26,6 +28,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RM", "delete")],
     tips: COUNT_TIPS,
     summary: "The same as DEL.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
     translate: deleteKeys,
   },
@@ -48,6 +51,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RO")],
     tips: COUNT_TIPS,
     summary: "Returns how many of the keys exist.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
     translate: countExisting,
   },
@@ -59,6 +63,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RO")],
     tips: COUNT_TIPS,
     summary: "Counts as a use of the keys for eviction, and returns how many of them exist.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
     touchesKeys: true,
     translate: countExisting,

@@ -14,6 +14,9 @@ import { SHAPE } from "../reply-shapes.ts";
 /** Redis keeps one object for each small integer, which all keys share, and does not count its references. */
 const SHARED = 2 ** 31 - 1;
 const EMBEDDED_STRING_BYTES_MAX = 44;
+const NO_FREQUENCY =
+  "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
+  "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
 export const OBJECT_COMMANDS: readonly CommandRow[] = [
   {
@@ -49,12 +52,12 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
       objectCommand("idletime", "Returns 0: Flotilla does not store the time of access.", (reply) =>
         reply.integer(0),
       ),
-      objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
-        throw new CommandError(
-          "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
-            "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.",
-        );
-      }),
+      {
+        ...objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
+          throw new CommandError(NO_FREQUENCY);
+        }),
+        refusal: NO_FREQUENCY,
+      },
     ],
   },
 ];

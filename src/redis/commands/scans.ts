@@ -25,6 +25,11 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     tips: ["nondeterministic_output", "request_policy:special", "response_policy:special"],
     summary: "Returns all keys in steps. Any node can continue the scan of another.",
+    differences: [
+      "A cursor works on every node, but send a whole scan to one node if you can. Another node must " +
+        "first search for the key at which the scan continues. If that key was deleted, the scan " +
+        "repeats many keys.",
+    ],
     syntax: "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
     translate: scan,
   },
@@ -35,6 +40,12 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace", "dangerous"],
     tips: ["request_policy:all_shards", "nondeterministic_output_order"],
     summary: "Returns all keys that match a pattern. It is fast if the pattern begins with plain characters.",
+    differences: [
+      "The command does not block other clients.",
+      "A pattern with a literal prefix, such as `user:*`, reads only the keys with that prefix. Any " +
+        "other pattern reads all keys.",
+      "The reply may have at most 64 MiB.",
+    ],
     syntax: "pattern:pattern",
     translate: listKeys,
   },
@@ -45,6 +56,13 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     group: "server",
     tips: ["request_policy:all_shards", "response_policy:agg_sum"],
     summary: "Returns the number of keys. The first call in ten minutes counts them one by one.",
+    differences: [
+      "The count is exact. The first call reads all keys, and so does the first call after a change " +
+        "of leader.",
+      "Later calls answer at once, until ten minutes pass without a call. During that time, each " +
+        "write also reads the value that it replaces.",
+      "In a transaction, a script or a leaderless keyspace, every call reads all keys.",
+    ],
     translate: (_args, scope) => countSeries(scope),
   },
   {
@@ -53,6 +71,13 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     tips: ["request_policy:all_shards", "response_policy:special", "nondeterministic_output"],
     summary: "Returns a random key.",
+    differences: [
+      "Not all keys are equally likely. A key that was overwritten recently, or that follows deleted " +
+        "keys, is chosen more often.",
+      "In a leaderless keyspace, the command chooses among the first 500 keys of a random shard. It " +
+        "does the same in a transaction or script in database 0, if the cluster has several Raft " +
+        "groups.",
+    ],
     translate: (_args, scope) => scanSeries(() => randomKey(scope)),
   },
   {

@@ -1,4 +1,5 @@
 /** The commands of sets, except those that combine several (`set-operations.ts`). */
+
 import type { FieldMap } from "../../data/field-map.ts";
 import { addMember, createSet, openSet } from "../../data/set.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -24,6 +25,7 @@ import {
   writeEach,
 } from "./collection-parts.ts";
 import { deleteFields } from "./hashes.ts";
+import { REPEATED_PICKS, SCAN_STEP, SMALL_SCAN } from "./shared-differences.ts";
 
 const READ = [keyAt(1, "RO", "access")];
 /** SPOP removes up to this many members one by one, and more in one pass over the set. */
@@ -138,6 +140,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     keys: READ,
     tips: RANDOM,
     summary: "Returns random members of a set. A negative count allows repetitions.",
+    differences: [REPEATED_PICKS],
     syntax: "key [count:integer]",
     execute: function* (transaction, args, reply, { node: { random } }) {
       if (args.length > 3) throw new CommandError(SYNTAX_ERROR);
@@ -156,6 +159,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     keys: READ,
     tips: RANDOM,
     summary: "Returns the members of a set in steps.",
+    differences: [SCAN_STEP, SMALL_SCAN],
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
     execute: (transaction, args, reply) =>
       scanCollection(transaction.work, args, reply, () => openSet(transaction, args[1]!)),

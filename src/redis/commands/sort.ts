@@ -60,6 +60,13 @@ const STORE: KeySpec = {
   locate: (args) => lastOptionValue(args, 2, "STORE", { BY: 1, LIMIT: 2, GET: 1, STORE: 1 }),
 };
 
+const DIFFERENCES = [
+  "`ALPHA` compares bytes, whatever the locale.",
+  "`BY` and `GET` need the permission to read all keys.",
+  "The keys that `BY` and `GET` read count as undeclared keys, like those of a script that are " +
+    "not in `KEYS`. Undeclared keys are slower if they belong to other Raft groups.",
+];
+
 export const SORT_COMMANDS = collectionCommands("generic", "list", [
   {
     name: "sort",
@@ -69,6 +76,7 @@ export const SORT_COMMANDS = collectionCommands("generic", "list", [
     isBarrier: true,
     categories: ["set", "sortedset", "dangerous"],
     summary: "Returns or stores the elements of a list, set or sorted set in order.",
+    differences: DIFFERENCES,
     syntax: `${SYNTAX} [STORE destination:key]`,
     execute: sort(true),
   },
@@ -80,6 +88,7 @@ export const SORT_COMMANDS = collectionCommands("generic", "list", [
     isBarrier: true,
     categories: ["set", "sortedset", "dangerous"],
     summary: "Returns the elements of a list, set or sorted set in order.",
+    differences: DIFFERENCES,
     syntax: SYNTAX,
     execute: sort(false),
   },

@@ -1,4 +1,5 @@
 /** The commands on single members of a sorted set. */
+
 import {
   createSortedSet,
   openSortedSet,
@@ -23,6 +24,7 @@ import {
   pickRanks,
   scanCollection,
 } from "./collection-parts.ts";
+import { REPEATED_PICKS, SCAN_STEP } from "./shared-differences.ts";
 import { layoutOf, writeEntries, writeScore } from "./sorted-set-replies.ts";
 
 export type AddOptions = Record<"NX" | "XX" | "GT" | "LT" | "CH" | "INCR", boolean>;
@@ -107,6 +109,7 @@ export const SORTED_SET_COMMANDS = collectionCommands("sorted-set", "sortedset",
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns random members of a sorted set. A negative count allows repetitions.",
+    differences: [REPEATED_PICKS],
     syntax: "key [count:integer [WITHSCORES]]",
     execute: randomMembers,
   },
@@ -117,6 +120,11 @@ export const SORTED_SET_COMMANDS = collectionCommands("sorted-set", "sortedset",
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns the members and scores of a sorted set in steps.",
+    differences: [
+      SCAN_STEP,
+      "If the key has at most 128 members and none exceeds 64 bytes, one call returns them all, and " +
+        "ignores `COUNT`.",
+    ],
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOSCORES]",
     execute: (transaction, args, reply) =>
       scanCollection(

@@ -1,4 +1,5 @@
 /** XCLAIM and XAUTOCLAIM. */
+
 import type { Consumer, Group } from "../../data/stream/group.ts";
 import { compareIds, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -7,6 +8,7 @@ import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands, integerFrom } from "./collection-parts.ts";
+import { CHANGES_STREAM, DELIVERY_LIMIT } from "./shared-differences.ts";
 import {
   actAsConsumer,
   DELIVERED_BYTES_MAX,
@@ -47,6 +49,7 @@ export const STREAM_CLAIM_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "update")],
     tips: NONDETERMINISTIC,
     summary: "Transfers pending entries to another consumer, and returns them.",
+    differences: [CHANGES_STREAM],
     syntax:
       "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] " +
       "[RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid]",
@@ -59,6 +62,7 @@ export const STREAM_CLAIM_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "delete")],
     tips: NONDETERMINISTIC,
     summary: "Like XCLAIM, for the pending entries from an id on.",
+    differences: [DELIVERY_LIMIT, "One call claims at most 10,000 entries.", CHANGES_STREAM],
     syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]",
     execute: claimScanned,
   },

@@ -76,6 +76,10 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(2, "RW", "delete")],
     summary: "Deletes a consumer and its pending entries, and returns their number.",
+    differences: [
+      "With an empty consumer name, the command also drops the pending entries that `XNACK` has " +
+        "released. Redis keeps those entries.",
+    ],
     howToDivide: ACKNOWLEDGE_FIRST,
     syntax: "key group consumer",
     execute: (transaction, args, reply) => {

@@ -1,4 +1,5 @@
 /** XACK and XPENDING. */
+
 import { decodePending, type Group, type Pending } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
@@ -8,6 +9,7 @@ import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
+import { CHANGES_STREAM } from "./shared-differences.ts";
 import { exactId, existingGroup, NONDETERMINISTIC, openGroup, parseBound, writeId } from "./stream-parts.ts";
 
 export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
@@ -17,6 +19,7 @@ export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "update")],
     summary: "Acknowledges entries for a consumer group, and returns how many were pending.",
+    differences: [CHANGES_STREAM],
     syntax: "key group id ...",
     execute: (transaction, args, reply) => {
       const group = openGroup(transaction, args[1]!, args[2]!);

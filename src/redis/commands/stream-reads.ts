@@ -1,4 +1,5 @@
 /** XREAD and XREADGROUP. */
+
 import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
@@ -18,6 +19,7 @@ import { CommandError } from "../errors.ts";
 import type { KeySpec } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
+import { CHANGES_STREAM, DELIVERY_LIMIT } from "./shared-differences.ts";
 import {
   actAsConsumer,
   DELIVERED_BYTES_MAX,
@@ -64,6 +66,7 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
     mayBlock: hasBlockOption,
     summary:
       "Returns the entries of streams after the given ids, or the last entry for the id +, or waits for one.",
+    differences: ["A blocked `XREAD` keeps waiting if its key gets another type."],
     syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] (STREAMS key ... id ...)",
     execute: read,
   },
@@ -74,6 +77,12 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
     keys: keysAfterStreams(GROUP_KEYS_FROM),
     mayBlock: hasBlockOption,
     summary: "Delivers new or pending entries to a consumer of a group, or waits for one.",
+    differences: [
+      DELIVERY_LIMIT,
+      CHANGES_STREAM,
+      "A consumer that finds no entry is marked as seen at most once a second.",
+      "The option `CLAIM` of Redis 8.8 is missing. Use `XAUTOCLAIM` instead.",
+    ],
     syntax:
       "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] (STREAMS key ... id ...)",
     execute: readGroup,

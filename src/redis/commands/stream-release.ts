@@ -35,6 +35,10 @@ export const STREAM_RELEASE_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "update")],
     feature: "redis8",
     summary: "Releases pending entries, so that any consumer can claim them at once. Returns their number.",
+    differences: [
+      "The released entries belong to a consumer with an empty name.",
+      "`FATAL` sets the delivery count of an entry to 2^53 - 1.",
+    ],
     syntax: `key group (SILENT | FAIL | FATAL) ${IDS_SYNTAX} [RETRYCOUNT count:integer] [FORCE]`,
     execute: release,
   },

@@ -26,6 +26,20 @@ const TRIMMING = "(MAXLEN | MINID) [= | ~] threshold [LIMIT count:integer]";
 
 const TRIM_IN_STEPS = "To trim in steps, repeat XTRIM with ~ and LIMIT 10000";
 
+const TRIM_DIFFERENCES = [
+  "Trimming with `~` removes entries in blocks of 100 entries or about 4 KiB.",
+  "With `ACKED` and an exact `MAXLEN`, the command skips pending entries and removes later " +
+    "acknowledged entries until the stream has that length. Redis 8.8 may stop earlier and keep " +
+    "more entries, depending on `stream-node-max-entries`.",
+  "Trimming with `ACKED` visits each pending entry below the stream's `max-deleted-entry-id`. " +
+    "After `XACKDEL`, `XDELEX` or `XDEL` has deleted a recent entry, each such trim may therefore " +
+    "scan all older pending entries, even with `~` and `LIMIT`. The scan takes about 300 ms for " +
+    "300,000 pending entries, and exceeds `--command-cpu-ms` at about a million.",
+  "If `XSETID` has lowered `max-deleted-entry-id`, or if the stream comes from Redis 6.2, " +
+    "trimming with `ACKED` may keep an acknowledged entry. That happens while a deleted entry near " +
+    "it is still pending.",
+];
+
 export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
   {
     name: "xadd",
@@ -36,6 +50,10 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     featureFor: (args) => parseTrimming(args, true).policy && "redis8",
     howToDivide: TRIM_IN_STEPS,
     summary: "Appends an entry to a stream, and returns its id.",
+    differences: [
+      "The options `IDMP` and `IDMPAUTO` of Redis 8.8, for idempotent producers, are missing.",
+      "The options that trim the stream differ from Redis in the same ways as `XTRIM`.",
+    ],
     syntax: `key [NOMKSTREAM] ${POLICY_SYNTAX} [${TRIMMING}] (* | id) (field value) ...`,
     execute: add,
   },
@@ -48,6 +66,7 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     featureFor: (args) => parseTrimming(args, false).policy && "redis8",
     howToDivide: TRIM_IN_STEPS,
     summary: "Removes the oldest entries of a stream, and returns their number.",
+    differences: TRIM_DIFFERENCES,
     syntax: `key (${TRIMMING}) ${POLICY_SYNTAX}`,
     execute: (transaction, args, reply) => {
       const options = parseTrimming(args, false);

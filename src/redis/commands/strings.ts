@@ -17,6 +17,7 @@ import { fanOut, writeOk } from "../translation.ts";
 import { integerFrom } from "./collection-parts.ts";
 import { isUnit, UNITS_SYNTAX } from "./expiry-options.ts";
 import { parseSetOptions, type SetOptions } from "./set-options.ts";
+import { CONDITION_READS, DIVIDED_WHEN_LARGE, STORES_REPLY } from "./shared-differences.ts";
 import { getString } from "./string-value.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
 
@@ -48,6 +49,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     overwrites: isPlainSet,
     summary:
       "Sets the value of a key: with NX only if it does not exist, with XX only if it does, with IFEQ only if it has that value; with EX, PX, EXAT or PXAT until a time.",
+    differences: [CONDITION_READS],
     syntax: SET_SYNTAX,
     translate: set,
     variant: SET_IF,
@@ -81,6 +83,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "access", "update")],
     summary: "Sets the value of a key, and returns the old one.",
+    differences: [STORES_REPLY],
     syntax: "key value",
     translate: getAndSet,
   },
@@ -91,6 +94,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RO", "access")],
     tips: ["request_policy:multi_shard"],
     summary: "Returns the values of keys.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
     translate: getMany,
   },
@@ -102,6 +106,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
     overwrites: () => true,
     summary: "Sets the values of keys.",
+    differences: [DIVIDED_WHEN_LARGE],
     syntax: "(key value) ...",
     translate: setMany,
   },
@@ -113,6 +118,10 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
     feature: "redis8",
     summary: "Sets the values of keys with one expiry time. Returns 0 if NX or XX prevents that.",
+    differences: [
+      "The command reports the keyspace event `set` before `expire`, as Valkey does. Redis reports " +
+        "`expire` first.",
+    ],
     syntax: `numkeys:integer (key value) ... [NX | XX] [${UNITS_SYNTAX} | KEEPTTL]`,
     execute: setManyAndExpire,
   },

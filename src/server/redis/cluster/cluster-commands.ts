@@ -11,7 +11,8 @@ import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
-import type { CommandRow, RunCommand } from "../commands/server-command.ts";
+import { refusedWith } from "../../../redis/refusal.ts";
+import { type CommandRow, type RunCommand, runOf } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { hidesCluster } from "../sentinel/handshake.ts";
 import {
@@ -52,6 +53,15 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Describes the nodes, and which of them serve which slots and keys.",
+    differences: [
+      "By default, the node that you are connected to appears as the master of all slots, and the " +
+        "other nodes appear as its replicas. With `--redirect moved`, each leader appears as the master" +
+        " of its slots.",
+      "A node that was started with `--report-standalone` refuses all subcommands, as a standalone " +
+        "Redis does.",
+      "The subcommands that change a Redis Cluster are refused. To add or remove nodes, see " +
+        "[Operations](../operations.md). To diagnose a cluster, run `flotilla doctor`.",
+    ],
     subcommands: unlessHidden([
       {
         name: "slots",
@@ -164,6 +174,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     flags: ["fast"],
     categories: ["connection"],
     summary: "Has no effect: a shard never has two owners, so no node replies with ASK.",
+    hasNoEffect: true,
     run: (context, _args, position) => context.simple(position, "OK"),
   },
 ];
@@ -174,7 +185,7 @@ function unlessHidden(subcommands: readonly CommandRow[]): readonly CommandRow[]
     run: (context, args, position) =>
       hidesCluster(context)
         ? context.error(position, "ERR This instance has cluster support disabled")
-        : row.run!(context, args, position),
+        : runOf(row)!(context, args, position),
   }));
 }
 
@@ -183,8 +194,7 @@ function refusedSubcommand(name: string): CommandRow {
     name,
     arity: -2,
     flags: ["stale"],
-    summary: "Returns an error: the cluster places its shards by itself.",
-    run: (context, _args, position) => context.error(position, notSupported(`CLUSTER ${name.toUpperCase()}`)),
+    ...refusedWith(notSupported(`CLUSTER ${name.toUpperCase()}`), "the cluster places its shards by itself"),
   };
 }
 

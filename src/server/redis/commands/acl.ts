@@ -16,6 +16,7 @@ import {
   partialWriteText,
   wrongArity,
 } from "../../../redis/errors.ts";
+import { refusedWith } from "../../../redis/refusal.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
@@ -42,6 +43,11 @@ export function aclCommand(
     arity: -2,
     flags: [],
     summary: "Commands about users and what they may do.",
+    differences: [
+      "Users belong to the whole cluster. A change applies on all nodes, and is durable without `ACL " +
+        "SAVE`.",
+      "A transaction cannot contain a command that changes users.",
+    ],
     subcommands: [
       {
         name: "cat",
@@ -57,6 +63,15 @@ export function aclCommand(
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
         summary: "Creates or changes a user.",
+        differences: [
+          "Selectors, rules with `#hash` and empty passwords are refused. Names and patterns must be " +
+            "UTF-8.",
+          "Access from different key patterns adds up, so `%R~* %W~a*` allows `GETSET a1 x`.",
+          "`HELP` subcommands cannot be forbidden separately, and `skip-sanitize-payload` has no effect.",
+          "With `--require-auth`, a user with `nopass` needs a client certificate, and the last " +
+            "administrator cannot be disabled or demoted. An administrator is a user that can log in and " +
+            "run `ACL SETUSER`.",
+        ],
         syntax: "username [rule ...]",
         run: (context, args, position) => {
           // One rule too many suffices for the refusal.
@@ -73,6 +88,7 @@ export function aclCommand(
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
         summary: "Deletes users.",
+        differences: ["With `--require-auth`, the last administrator cannot be deleted."],
         syntax: "username ...",
         run: (context, args, position) => deleteUsers(context, position, args.slice(2).map(fromUtf8), 0),
       },
@@ -123,6 +139,7 @@ export function aclCommand(
         arity: -2,
         flags: ["admin", "noscript", "loading", "stale"],
         summary: "Returns what this node has refused to users, or forgets it.",
+        differences: ["The log covers only the node that you are connected to."],
         syntax: "[count:integer | RESET]",
         run: log,
       },
@@ -139,14 +156,14 @@ export function aclCommand(
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
         summary: "Does nothing: the cluster keeps its users by itself.",
+        hasNoEffect: true,
         run: (context, _args, position) => context.simple(position, "OK"),
       },
       {
         name: "load",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        summary: "Returns an error: there is no file with users.",
-        run: (context, _args, position) => context.error(position, NO_FILE),
+        ...refusedWith(NO_FILE, "there is no file with users"),
       },
       {
         name: "dryrun",

@@ -9,6 +9,9 @@ import type { CommandContext } from "../context.ts";
 import { TRACKING_COMMANDS } from "../tracking/tracking-commands.ts";
 import type { CommandRow } from "./server-command.ts";
 
+const VALKEY_FILTERS =
+  "The filters that Valkey has added, such as `NAME`, `IDLE` and `NOT-USER`, are missing.";
+
 export const CLIENT_COMMAND: CommandRow = {
   name: "client",
   arity: -2,
@@ -54,6 +57,11 @@ export const CLIENT_COMMAND: CommandRow = {
       flags: ["admin", "noscript", "loading", "stale"],
       tips: ["nondeterministic_output"],
       summary: "Lists the Redis connections of all nodes.",
+      differences: [
+        "The command covers all nodes that respond. With `--redirect moved`, it covers only the node " +
+          "that you are connected to.",
+        VALKEY_FILTERS,
+      ],
       syntax: "[TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer ...]",
       run: listClients,
     },
@@ -73,6 +81,7 @@ export const CLIENT_COMMAND: CommandRow = {
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],
       summary: "Closes Redis connections on all nodes.",
+      differences: ["The command covers all nodes that respond.", VALKEY_FILTERS],
       syntax:
         "(address | [ID client-id:integer] [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [USER username] [ADDR address] " +
         "[LADDR address] [SKIPME (YES | NO)] [MAXAGE maxage:integer])",
@@ -84,6 +93,7 @@ export const CLIENT_COMMAND: CommandRow = {
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],
       summary: "Holds back the commands of this node's Redis clients, or only writes, for some milliseconds.",
+      differences: ["The command pauses only the clients of the node that you are connected to."],
       syntax: "timeout:integer [WRITE | ALL]",
       run: pause,
     },
@@ -103,6 +113,10 @@ export const CLIENT_COMMAND: CommandRow = {
       flags: ["noscript", "loading", "stale"],
       isBarrier: true,
       summary: "With ON, this connection's reads do not count as uses for eviction, except TOUCH.",
+      differences: [
+        "The connection's writes still count as uses of their keys.",
+        "Inside `MULTI`, the switch takes effect after `EXEC`.",
+      ],
       syntax: "(ON | OFF)",
       run: setNoTouch,
     },
@@ -111,6 +125,7 @@ export const CLIENT_COMMAND: CommandRow = {
       arity: 3,
       flags: ["admin", "noscript", "loading", "stale"],
       summary: "Has no effect: Flotilla never evicts a connection.",
+      hasNoEffect: true,
       syntax: "(ON | OFF)",
       run: acceptSwitch,
     },

@@ -44,6 +44,9 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         flags: ["loading", "stale"],
         tips: ["nondeterministic_output_order"],
         summary: "Returns the names of commands and subcommands.",
+        differences: [
+          "The list includes the commands that Flotilla always refuses, such as `MOVE` and `SWAPDB`.",
+        ],
         syntax: "[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern:pattern)]",
         answer: ({ work }, args, reply) => listNames(reply, args, table(), work),
       },

@@ -13,7 +13,7 @@ test("every command that only Flotilla refuses in scripts is listed", () => {
   const unlisted = all
     .filter(({ isScriptable, row }) => !isScriptable && !row.answer && !row.flags.includes("noscript"))
     .filter(({ row, subcommands }) => subcommands.size === 0 && row.group !== "flotilla")
-    .filter(({ row }) => !row.summary?.startsWith("Returns an error"))
+    .filter(({ row }) => row.refusal === undefined)
     .map(({ name }) => name.toUpperCase().replace("|", " "))
     .filter((name) => !sentence.includes(`\`${name}\``));
   expect(unlisted.filter((name) => !name.startsWith("CLUSTER "))).toEqual([]);

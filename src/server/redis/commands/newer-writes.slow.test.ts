@@ -46,7 +46,7 @@ type Info = readonly [name: string, arity: number, flags: readonly string[], ...
 
 const SUPPORTED = new Map(
   COMMANDS.flatMap((command) => [command, ...command.subcommands.values()])
-    .filter(({ row }) => !row.summary.startsWith("Returns an error"))
+    .filter(({ row }) => row.refusal === undefined)
     .map(({ name, row }) => [name, optionsOf(parseSyntax(row.syntax ?? ""))]),
 );
 

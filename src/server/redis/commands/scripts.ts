@@ -6,6 +6,7 @@ import { CommandError } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { scriptOf } from "../../../redis/lua/script.ts";
 import type { ScriptCache } from "../../../redis/lua/script-cache.ts";
+import { refusedWith } from "../../../redis/refusal.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import type { CommandRow } from "./server-command.ts";
 
@@ -15,6 +16,12 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Commands about the scripts that this node knows.",
+    differences: [
+      "Each node has its own cache of scripts, which is empty after a restart. The cache holds at " +
+        "most 10,000 scripts and 32 MiB, and drops the oldest scripts first.",
+      "While Sentinel spreads its clients over the nodes, a node fetches a script that it lacks from " +
+        "the other nodes. `SCRIPT FLUSH` then empties the caches of all nodes.",
+    ],
     subcommands: [
       {
         name: "load",
@@ -67,9 +74,10 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         arity: 2,
         flags: ["noscript", "allow_busy"],
         tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
-        summary: "Returns an error: a node ends long scripts by itself, and takes no commands meanwhile.",
-        run: (context, _args, position) =>
-          context.error(position, "NOTBUSY No scripts in execution right now."),
+        ...refusedWith(
+          "NOTBUSY No scripts in execution right now.",
+          "a node ends long scripts by itself, and takes no commands meanwhile",
+        ),
       },
     ],
   },

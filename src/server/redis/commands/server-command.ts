@@ -72,9 +72,7 @@ export function defineCommands(
     const parts = defineCommands(row.group, categories, row.subcommands ?? [], `${row.name}|`);
     const subcommands = new Map(parts.map((part) => [part.row.name.toUpperCase(), part]));
     const run: RunCommand | undefined =
-      subcommands.size > 0
-        ? (...call) => runContainer(command, ...call)
-        : (row.run ?? (row.answer && runAnswer(row.answer)));
+      subcommands.size > 0 ? (...call) => runContainer(command, ...call) : runOf(row);
     const command: Command = {
       ...defineCommand(row, prefix + row.name),
       row,
@@ -85,6 +83,14 @@ export function defineCommands(
     };
     return command;
   });
+}
+
+/** The function with which the connection itself serves a command, if there is one. */
+export function runOf({ run, answer, refusal, execute, translate }: CommandRow): RunCommand | undefined {
+  // MOVE and OBJECT FREQ check their arguments or their key first, as Redis does, and then refuse.
+  if (refusal !== undefined && execute === undefined && translate === undefined)
+    return (context, _args, position) => context.error(position, refusal);
+  return run ?? (answer && runAnswer(answer));
 }
 
 function runAnswer(answer: Answer): RunCommand {

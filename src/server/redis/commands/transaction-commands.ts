@@ -40,6 +40,12 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     flags: ["noscript", "loading", "stale", "skip_slowlog"],
     runsInTransaction: true,
     summary: "Runs the commands of the transaction atomically.",
+    differences: [
+      "The command also returns null if the leader of a watched key has changed.",
+      "The command also returns null if `WATCH` has failed with a temporary error, or at the limit of" +
+        " CPU time.",
+      "The queued commands may have at most 12 MiB together.",
+    ],
     prepare: takeBlock,
   },
   {
@@ -64,6 +70,11 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     isDivisible: true,
     runsInTransaction: true,
     summary: "Makes the next EXEC do nothing if one of the keys changes until then.",
+    differences: [
+      "The watched keys must belong to the database of the transaction.",
+      "At most 16,384 keys of one shard can be watched at a time. Beyond that number, `EXEC` returns " +
+        "null for the oldest watches.",
+    ],
     syntax: "key ...",
     run: watch,
     execute: (transaction, args, _reply, { output }) => {

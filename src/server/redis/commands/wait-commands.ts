@@ -16,6 +16,10 @@ export const WAIT_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "response_policy:agg_min"],
     summary:
       "Returns how many other nodes have the writes of this connection at least. It never has to wait.",
+    differences: [
+      "The command returns at once, because every acknowledged write is already on the disks of a " +
+        "majority of its replicas.",
+    ],
     syntax: "numreplicas:integer timeout:integer",
     run: wait,
     feature: "effects",
@@ -36,6 +40,10 @@ export const WAIT_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "response_policy:agg_min"],
     summary:
       "Returns 1 and the result of WAIT, because acknowledged writes are on disk. It never has to wait.",
+    differences: [
+      "The command returns at once, because every acknowledged write is already on the disks of a " +
+        "majority of its replicas.",
+    ],
     syntax: "numlocal:integer numreplicas:integer timeout:integer",
     run: waitForDisks,
     execute: (_transaction, args, reply) => {

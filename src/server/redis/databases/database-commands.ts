@@ -1,9 +1,8 @@
 import { type ClientResponse, type Keyspace, NO_SESSION } from "../../../../protocol/messages.ts";
-import { type Arguments, integer, optionName } from "../../../redis/arguments.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { IMPORT_MARK } from "../../../redis/commands/import-mark.ts";
 import { namesDatabase } from "../../../redis/environment.ts";
-import { CommandError, errorText, NO_DATABASE, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
-import { keyAt } from "../../../redis/key-specs.ts";
+import { CommandError, errorText, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { Translation } from "../../../redis/translation.ts";
 import { fanOut, writeOk } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
@@ -11,7 +10,7 @@ import type { CommandContext } from "../context.ts";
 import { COPY_COMMAND } from "./database-copy.ts";
 import { DatabaseScope } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
-import { DATABASES, isDatabase } from "./databases.ts";
+import { isDatabase } from "./databases.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
@@ -25,6 +24,12 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     group: "connection",
     categories: ["connection"],
     summary: "Chooses a database from 0 to 15, or a keyspace by its name.",
+    differences: [
+      "The argument may also be the name of a keyspace.",
+      "The first `SELECT` of a database from 1 to 15 creates that database.",
+      "In a transaction or script, the command accepts only the database that the connection already " +
+        "uses.",
+    ],
     syntax: "index:integer",
     run: select,
     feature: "effects",
@@ -43,6 +48,12 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace", "dangerous"],
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the database.",
+    differences: [
+      "With `--redirect moved` and several Raft groups, the command runs separately on each shard, " +
+        "and is not atomic.",
+      "A leaderless keyspace refuses the command. To empty such a keyspace, drop it and create it " +
+        "again.",
+    ],
     syntax: "[ASYNC | SYNC]",
     translate: (args, scope) => {
       if (!hasFlushOptions(args)) throw new CommandError(SYNTAX_ERROR);
@@ -57,36 +68,14 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace", "dangerous"],
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the databases 0 to 15, and of no other keyspace.",
+    differences: [
+      "The command runs separately on each shard, and is not atomic.",
+      "A transaction cannot contain the command.",
+    ],
     syntax: "[ASYNC | SYNC]",
     run: flushAll,
   },
-  {
-    name: "swapdb",
-    arity: 3,
-    flags: ["write", "fast"],
-    isBarrier: true,
-    categories: ["keyspace", "dangerous"],
-    summary: "Returns an error: databases lie on different nodes and can't change places.",
-    syntax: "index1:integer index2:integer",
-    run: (context, _args, position) =>
-      context.error(position, "ERR SWAPDB is not supported: databases lie on different nodes"),
-  },
-  {
-    name: "move",
-    arity: 3,
-    flags: ["write", "fast"],
-    keys: [keyAt(1, "RW", "access", "update")],
-    group: "generic",
-    categories: ["keyspace"],
-    summary:
-      "Returns an error: databases lie on different nodes, and no key can move between them in one step.",
-    syntax: "key db:integer",
-    translate: refuseMove,
-  },
 ];
-
-const NO_MOVE =
-  "ERR MOVE is not supported: databases lie on different nodes; use COPY with DB, then delete the key";
 
 function select(context: CommandContext, args: Arguments, position: number): void {
   findDatabase(context, args[1]!, (found) => {
@@ -96,11 +85,6 @@ function select(context: CommandContext, args: Arguments, position: number): voi
       context.simple(position, "OK");
     }
   });
-}
-
-function refuseMove(args: Arguments): never {
-  const index = integer(args[2]!);
-  throw new CommandError(index < 0 || index >= DATABASES ? NO_DATABASE : NO_MOVE);
 }
 
 function hasFlushOptions(args: Arguments): boolean {

@@ -1,8 +1,10 @@
 /** CONFIG: the settings of the node. */
+
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { refusedWith } from "../../../redis/refusal.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -20,6 +22,10 @@ export const CONFIG_COMMAND: CommandRow = {
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],
       summary: "Returns the settings whose names match a pattern.",
+      differences: [
+        "If the connection's database has a size limit, `maxmemory` and `maxmemory-policy` report that " +
+          "limit.",
+      ],
       syntax: "pattern:pattern ...",
       run: get,
     },
@@ -30,6 +36,17 @@ export const CONFIG_COMMAND: CommandRow = {
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary:
         "Changes settings of this node until it stops. Most have no effect, and are accepted for Redis' tools.",
+      differences: [
+        "Only five settings have an effect: `slowlog-log-slower-than`, `slowlog-max-len`, " +
+          "`latency-monitor-threshold`, `notify-keyspace-events` and `tracking-table-max-keys`.",
+        "A change applies to the node that you are connected to, until that node stops. While Sentinel " +
+          "spreads its clients over the nodes, `notify-keyspace-events` applies to all nodes.",
+        "A change of `cluster-enabled`, `databases`, `maxclients`, `port`, `proto-max-bulk-len` or " +
+          "`requirepass` is refused.",
+        "Other settings of Redis are accepted and have no effect, and the node logs a warning. That " +
+          "includes `maxmemory`. To evict keys, give the database a [size " +
+          "limit](../redis.md#caches-and-size-limits).",
+      ],
       syntax: "(parameter value) ...",
       run: set,
     },
@@ -49,9 +66,10 @@ export const CONFIG_COMMAND: CommandRow = {
       arity: 2,
       flags: ["admin", "noscript", "loading", "stale"],
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
-      summary: "Returns an error: changed settings are not stored.",
-      run: (context, _args, position) =>
-        context.error(position, "ERR The server is running without a config file"),
+      ...refusedWith("ERR The server is running without a config file", "changed settings are not stored"),
+      differences: [
+        "A node takes its settings from its flags, environment variables and configuration file.",
+      ],
     },
   ],
 };

@@ -3,6 +3,7 @@
 import { storedBytesOf } from "../../../data/collection-header.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount } from "../../../redis/arguments.ts";
+import { ONE_NODE } from "../../../redis/commands/shared-differences.ts";
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { keyAt } from "../../../redis/key-specs.ts";
 import type { Reply } from "../../../redis/reply.ts";
@@ -18,6 +19,9 @@ const ALL_SUCCEEDED = "response_policy:all_succeeded";
 const SPECIAL = "response_policy:special";
 const CHANGING = "nondeterministic_output";
 
+const WHOLE_DURATION =
+  "A duration includes the time for forwarding the command to the leader, and for replication.";
+
 export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
   {
     name: "monitor",
@@ -26,6 +30,16 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     isBarrier: true,
     summary:
       "Shows the commands of all clients on all nodes. The patterns choose by command, key, and client address.",
+    differences: [
+      "The command covers all nodes that respond. With `--redirect moved`, it covers only the node " +
+        "that you are connected to.",
+      "A command appears when its node accepts it, so the order can differ from the order of " + "execution.",
+      "The commands of a transaction appear at `EXEC`, even if `WATCH` aborts the transaction. The " +
+        "commands of a script appear when the leader runs them.",
+      "After the first 16 MiB of a script's commands, their arguments may be shortened.",
+      "Redis has no filters. In Flotilla, `MONITOR COMMAND *set MATCH user:* CLIENT 10.0.0.7:*` shows" +
+        " only the commands whose name, key and client address match these patterns.",
+    ],
     syntax: "[COMMAND pattern:pattern] [MATCH pattern:pattern] [CLIENT pattern:pattern]",
     revealsAllKeyspaces: true,
     run: monitor,
@@ -35,6 +49,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Commands about slow commands.",
+    differences: [ONE_NODE, WHOLE_DURATION],
     subcommands: [
       {
         name: "get",
@@ -72,6 +87,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Commands about how long commands take.",
+    differences: [ONE_NODE, WHOLE_DURATION],
     subcommands: [
       {
         name: "latest",

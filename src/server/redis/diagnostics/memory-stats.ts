@@ -13,6 +13,10 @@ export const MEMORY_STATS: CommandRow = {
   flags: [],
   tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
   summary: "Returns the memory use of the node, and the number of keys in its replicas.",
+  differences: [
+    "The reply has only the fields `peak.allocated`, `total.allocated`, `keys.count`, " +
+      "`fragmentation.bytes`, `peak.percentage` and `fragmentation`.",
+  ],
   followsWrites: true,
   run: async (context, _args, position) => {
     const databases = await context.server.keyCounts.latest();

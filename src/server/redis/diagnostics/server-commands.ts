@@ -20,6 +20,15 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     categories: ["dangerous"],
     tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     summary: "Returns information about the node, in sections.",
+    differences: [
+      "The command describes only the node that you are connected to. In a transaction or script, it " +
+        "describes the leader that runs the transaction or script.",
+      "`INFO keyspace` is exact for a database of up to 10,000 keys and 8 MiB. For a larger database " +
+        "it is an estimate, so use `DBSIZE` for the exact number.",
+      "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
+        " the size of the database.",
+      "The node reports `cluster_enabled:1`, unless it was started with `--report-standalone`.",
+    ],
     syntax: "[section ...]",
     followsWrites: true,
     run: info,

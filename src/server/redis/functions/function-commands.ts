@@ -2,12 +2,14 @@
  * FUNCTION and its subcommands. `docs/internals/decisions/function-leases.md` explains how a change reaches
  * all nodes.
  */
+
 import type { FunctionLibrary } from "../../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
 import { dumpOfCodes } from "../../../redis/rdb/function-dump.ts";
+import { refusedWith } from "../../../redis/refusal.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import { changeCommand, parseDelete, parseFlush, parseLoad, parseRestore } from "./function-changes.ts";
 
@@ -24,6 +26,11 @@ export const FUNCTION_COMMAND: CommandRow = {
   arity: -2,
   flags: [],
   summary: "Commands about the cluster's libraries of Lua functions.",
+  differences: [
+    "The cluster stores function libraries permanently, for all databases. Once a change is " +
+      "acknowledged, calls on every node see it.",
+    "A transaction cannot contain a command that changes libraries.",
+  ],
   subcommands: [
     {
       name: "load",
@@ -31,6 +38,12 @@ export const FUNCTION_COMMAND: CommandRow = {
       flags: ["write", "denyoom", "noscript"],
       ...CHANGE,
       summary: "Stores a library in the cluster, and returns its name.",
+      differences: [
+        "The names of a library's functions must differ in more than case.",
+        "Reloading the same code does not reset the library's local variables.",
+        "With `--redirect moved`, loading an identical library again succeeds, because cluster clients " +
+          "send each change to every master.",
+      ],
       syntax: "[REPLACE] function-code",
       run: changeCommand(parseLoad),
     },
@@ -49,6 +62,10 @@ export const FUNCTION_COMMAND: CommandRow = {
       flags: ["write", "noscript"],
       ...CHANGE,
       summary: "Deletes a library and its functions.",
+      differences: [
+        "With `--redirect moved`, deleting a missing library succeeds, because cluster clients send " +
+          "each change to every master.",
+      ],
       syntax: "library-name",
       run: changeCommand(parseDelete),
     },
@@ -92,9 +109,10 @@ export const FUNCTION_COMMAND: CommandRow = {
       arity: 2,
       flags: ["noscript", "allow_busy"],
       tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
-      summary: "Returns an error: a node ends long functions by itself, and takes no commands meanwhile.",
-      run: (context, _args, position) =>
-        context.error(position, "NOTBUSY No scripts in execution right now."),
+      ...refusedWith(
+        "NOTBUSY No scripts in execution right now.",
+        "a node ends long functions by itself, and takes no commands meanwhile",
+      ),
     },
   ],
 };

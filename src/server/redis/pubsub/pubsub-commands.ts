@@ -74,6 +74,11 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Commands about subscriptions.",
+    differences: [
+      "These commands cover the subscribers on all nodes. With `--redirect moved`, they cover only " +
+        "the node that you are connected to.",
+      "In a script, these commands count only the subscribers on the node that runs the script.",
+    ],
     subcommands: [
       listCommand("channels", "channels", "Returns the channels that have subscribers."),
       countCommand("numsub", "channels", "channel", "Returns the number of subscribers of each channel."),

@@ -2,12 +2,14 @@
  * SENTINEL: lets clients without cluster support find a node that is up. Every master name stands for the
  * whole cluster.
  */
+
 import type { TopologyNode } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { parseAddress } from "../../../lib/address.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { CommandError, notSupported } from "../../../redis/errors.ts";
+import { CommandError } from "../../../redis/errors.ts";
+import { refused } from "../../../redis/refusal.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { needsStandalone } from "./handshake.ts";
@@ -41,6 +43,14 @@ export const SENTINEL_COMMAND: CommandRow = {
   arity: -2,
   flags: [],
   summary: "Commands with which Sentinel clients find a node.",
+  differences: [
+    "Every node answers these commands on its normal port, and every master name stands for the " +
+      "whole cluster.",
+    "The supported subcommands are not in the ACL category `@admin`, so the users of applications " +
+      "may run them.",
+    "`SENTINEL REPLICAS` lists the other nodes only for ioredis, node-redis and Lettuce, which can " +
+      "be set to need a replica. For other clients, the list is empty.",
+  ],
   subcommands: [
     question("get-master-addr-by-name", 3, "Returns the host and port of the master.", masterAddress),
     question("master", 3, "Describes the master.", oneMaster),
@@ -96,9 +106,7 @@ function refusal(name: string, reason: string): CommandRow {
     name,
     arity: -2,
     flags: ["admin", "noscript", "loading", "stale"],
-    summary: `Returns an error: ${reason}.`,
-    run: (context, _args, position) =>
-      context.error(position, `${notSupported(`SENTINEL ${name.toUpperCase()}`)}: ${reason}`),
+    ...refused(`SENTINEL ${name.toUpperCase()}`, reason),
   };
 }
 

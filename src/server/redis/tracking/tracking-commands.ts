@@ -18,6 +18,16 @@ export const TRACKING_COMMANDS: readonly CommandRow[] = [
     arity: -3,
     isBarrier: true,
     summary: "Turns on or off the messages that invalidate a client-side cache.",
+    differences: [
+      "Tracking covers writes through any node and any protocol. It also tracks the reads inside " +
+        "transactions and scripts.",
+      "With `BCAST`, a user learns only the names of keys that it may read. A connection may have at " +
+        "most 1,024 prefixes of 1,024 bytes each.",
+      "With `NOLOOP`, a key stays tracked after the connection writes it.",
+      "The receiver of `REDIRECT` may be connected to another node.",
+      "A tracking connection ignores `READONLY`. Its reads of leaderless keyspaces are invalidated at" +
+        " once.",
+    ],
     syntax: "(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
     run: setTracking,
   },

@@ -2,10 +2,12 @@
  * Finds the commands and options of the source that the cluster lacks, by comparing the replies of both to
  * COMMAND DOCS.
  */
+
 import type { Client } from "../../../client/cluster-client.ts";
 import { FlotillaError } from "../../../client/errors.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
+import { REFUSED_COMMANDS } from "../../../redis/commands/refused.ts";
 import { type Job, JobError } from "../../job.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
 import { accepted, listOf, textOf } from "../redis/redis-server.ts";
@@ -13,10 +15,8 @@ import { parseRedisUrl } from "../redis/redis-url.ts";
 import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { Source } from "./source.ts";
 
-/**
- * The cluster also lists commands that it always refuses, such as SWAPDB. Their summaries begin with this.
- */
-const REFUSAL = "Returns an error";
+/** The cluster also documents the commands that it always refuses, such as SWAPDB. */
+const REFUSED = new Set(REFUSED_COMMANDS.map(({ name }) => name.toUpperCase()));
 
 /** For a dry run. A failure is only a warning too, because the import itself does not need these commands. */
 export async function warnOfMissingCommands(
@@ -34,8 +34,8 @@ export async function warnOfMissingCommands(
       for (const name of await writesInUse(link)) {
         const docs = await client.commandBytes(["COMMAND", "DOCS", name]);
         const shown = shorten(name.replace("|", " "));
-        const [summary = REFUSAL] = textsOf("summary", docs);
-        if (summary.startsWith(REFUSAL)) {
+        const isDocumented = textsOf("summary", docs).length > 0;
+        if (!isDocumented || REFUSED.has(name)) {
           warnings.add(`Flotilla lacks ${shown}, which the source has run; your programs must stop using it`);
           continue;
         }

@@ -1,0 +1,118 @@
+/**
+ * The commands of Redis, its modules and Valkey that a node does not know. A test compares them with the
+ * commands of real servers.
+ */
+
+export interface MissingCommands {
+  /** In upper case. A container stands for all its subcommands. */
+  readonly names: readonly string[];
+  /** What to do instead, in Markdown. */
+  readonly advice: string;
+}
+
+const named = (prefix: string, names: string): string[] => names.split(" ").map((name) => prefix + name);
+
+export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
+  "Moving keys to another server": {
+    names: ["MIGRATE", "RESTORE-ASKING"],
+    advice: "Use `DUMP` and `RESTORE` for single keys, or [import and export](../moving-data.md) many keys.",
+  },
+  "Replication of Redis": {
+    names: ["PSYNC", "REPLCONF", "SYNC"],
+    advice: "The cluster manages its own replicas. A Redis server cannot be a replica of Flotilla.",
+  },
+  "Moving slots": {
+    names: [
+      ...named(
+        "CLUSTER ",
+        "CANCELSLOTMIGRATIONS FLUSHSLOT GETSLOTMIGRATIONS MIGRATESLOTS MIGRATION SYNCSLOTS",
+      ),
+      "CLIENT IMPORT-SOURCE",
+      "TRIMSLOTS",
+    ],
+    advice: "The cluster moves its data by itself when you add or remove nodes.",
+  },
+  "Diagnostic reports": {
+    names: [
+      "CLUSTER SLOT-STATS",
+      ...named("LATENCY ", "DOCTOR GRAPH"),
+      ...named("MEMORY ", "DOCTOR MALLOC-STATS PURGE"),
+    ],
+    advice: "Use `flotilla doctor` and the [metrics](metrics.md).",
+  },
+  "Busy keys": { names: ["HOTKEYS"], advice: "The web console shows the busiest keys." },
+  Debugging: {
+    names: ["DEBUG", "PFDEBUG", "PFSELFTEST", "SCRIPT DEBUG"],
+    advice:
+      "Flotilla has no replacement for these commands. `MONITOR` shows the commands that a script runs.",
+  },
+  "Additions of Valkey": {
+    names: ["CLIENT CAPA", "CLUSTERSCAN", "COMMANDLOG", "SCRIPT SHOW"],
+    advice: "Use `SCAN` instead of `CLUSTERSCAN`, and `SLOWLOG` instead of `COMMANDLOG`.",
+  },
+  "Idempotent stream producers": {
+    names: ["XCFGSET", "XIDMPRECORD"],
+    advice:
+      "To prevent duplicates, give `XADD` an explicit id. A stream refuses an id that it has already used.",
+  },
+  Arrays: {
+    names: named(
+      "AR",
+      "COUNT DEL DELRANGE GET GETRANGE GREP INFO INSERT LASTITEMS LEN MGET MSET NEXT OP RING SCAN SEEK SET",
+    ),
+    advice: "Flotilla lacks this type. Use a list, or a hash whose fields are the indexes.",
+  },
+  "Vector sets": {
+    names: named("V", "ADD CARD DIM EMB GETATTR INFO ISMEMBER LINKS RANDMEMBER RANGE REM SETATTR SIM"),
+    advice: "Flotilla lacks this type, and has no replacement for it.",
+  },
+  Modules: {
+    names: named("MODULE ", "LOAD LOADEX UNLOAD"),
+    advice:
+      "Flotilla cannot load modules. To add your own commands, write Lua functions for `FUNCTION LOAD`.",
+  },
+  "JSON documents (JSON.*)": {
+    names: named(
+      "JSON.",
+      "ARRAPPEND ARRINDEX ARRINSERT ARRLEN ARRPOP ARRTRIM CLEAR DEBUG DEL FORGET GET MERGE MGET MSET " +
+        "NUMINCRBY NUMMULTBY OBJKEYS OBJLEN RESP SET STRAPPEND STRLEN TOGGLE TYPE",
+    ),
+    advice:
+      "Store a document as a string, or its fields in a hash. A script can change a stored string with `cjson`.",
+  },
+  "Search (FT.*)": {
+    names: named(
+      "FT.",
+      "AGGREGATE ALIASADD ALIASDEL ALIASUPDATE ALTER CONFIG CREATE CURSOR DICTADD DICTDEL DICTDUMP DROPINDEX " +
+        "EXPLAIN EXPLAINCLI HYBRID INFO PROFILE SEARCH SPELLCHECK SUGADD SUGDEL SUGGET SUGLEN SYNDUMP " +
+        "SYNUPDATE TAGVALS _LIST",
+    ),
+    advice: "Flotilla has no secondary indexes. Keep your own index in a set or a sorted set.",
+  },
+  "Bloom and cuckoo filters (BF.*, CF.*)": {
+    names: [
+      ...named("BF.", "ADD CARD EXISTS INFO INSERT LOADCHUNK MADD MEXISTS RESERVE SCANDUMP"),
+      ...named("CF.", "ADD ADDNX COUNT DEL EXISTS INFO INSERT INSERTNX LOADCHUNK MEXISTS RESERVE SCANDUMP"),
+    ],
+    advice: "Use a set, which may be larger than memory.",
+  },
+  "Sketches (CMS.*, TOPK.*, TDIGEST.*)": {
+    names: [
+      ...named("CMS.", "INCRBY INFO INITBYDIM INITBYPROB MERGE QUERY"),
+      ...named("TOPK.", "ADD COUNT INCRBY INFO LIST QUERY RESERVE"),
+      ...named(
+        "TDIGEST.",
+        "ADD BYRANK BYREVRANK CDF CREATE INFO MAX MERGE MIN QUANTILE RANK RESET REVRANK TRIMMED_MEAN",
+      ),
+    ],
+    advice: "Use a sorted set, which gives exact counts and ranks.",
+  },
+  "Time series (TS.*)": {
+    names: named(
+      "TS.",
+      "ADD ALTER CREATE CREATERULE DECRBY DEL DELETERULE GET INCRBY INFO MADD MGET MRANGE MREVRANGE " +
+        "QUERYINDEX RANGE REVRANGE",
+    ),
+    advice: "Use a stream, or a sorted set whose scores are timestamps.",
+  },
+};

@@ -1,0 +1,52 @@
+/** Checks on a real node that each command is refused or works, as its row and the reference say. */
+import { expect, test } from "bun:test";
+import { REFUSED_COMMANDS } from "../../src/redis/commands/refused.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
+import { createKey } from "./key-types.ts";
+
+const cluster = sharedCluster({ nodes: 1, shards: 1 });
+const KEYS = ["{t}a", "{t}b"] as const;
+
+/** The commands that a sample needs before it on its connection. */
+const BEFORE: Readonly<Record<string, readonly Word[][]>> = {
+  exec: [["MULTI"]],
+  discard: [["MULTI"]],
+  "client|caching": [["CLIENT", "TRACKING", "ON", "OPTIN"]],
+};
+
+async function replyTo({ command, type, keyUses, args }: CommandSample): Promise<string> {
+  using connection = await RespClient.connect(cluster().node("n1").port);
+  await connection.pipeline([
+    ...(command.row.group === "scripting" ? LOAD_SAMPLE_CODE : []),
+    ...KEYS.slice(0, keyUses.length).flatMap((key) => createKey(type, key, "7")),
+    ...(BEFORE[command.name] ?? []),
+  ]);
+  const words: Word[] = args({ keys: KEYS, prefix: "{t}", channel: "channel" });
+  if (/^cluster\|(replicas|slaves)$/.test(command.name))
+    words[2] = /\w{40}/.exec(await connection.call("CLUSTER", "MYID"))![0];
+  return await connection.call(...words);
+}
+
+test("a refused command replies with the error in its row, and every other command can succeed", async () => {
+  const wrong: string[] = [];
+  for (const sample of COMMAND_SAMPLES) {
+    const { refusal, hasNoEffect } = sample.command.row;
+    const expected = refusal !== undefined ? `-${refusal}` : hasNoEffect ? "+OK" : undefined;
+    const reply = await replyTo(sample);
+    if (expected === undefined ? reply.startsWith("-") : reply !== expected)
+      wrong.push(`${sample.text}: ${reply}`);
+  }
+  expect(wrong).toEqual([]);
+});
+
+test("every refused write is in the table that the importer reads", () => {
+  const writes = COMMAND_SAMPLES.map(({ command }) => command).filter(
+    ({ isWrite, row }) => isWrite && row.refusal !== undefined,
+  );
+  expect(writes).not.toBeEmpty();
+  expect(REFUSED_COMMANDS).toEqual(
+    expect.arrayContaining(writes.map(({ name }) => expect.objectContaining({ name }))),
+  );
+});
