@@ -77,7 +77,7 @@ export const MEMBERSHIP_SETTINGS = {
   }),
   supersedeStart: setting({
     ...numberFrom(1, 1_000_000_000),
-    help: "readmit a data directory that the cluster refuses as an outdated copy; this may lose writes, so read docs/internals/copied-directories.md first",
+    help: "readmit a data directory that the cluster refuses as an outdated copy; this may lose writes, so read docs/operations.md#readmit-a-data-directory first",
     details: "Use the number from the error message with which the cluster refused the node.",
     cost: "Acknowledged writes can be lost. [Replacing the node](../operations.md#replace-a-node) is always safe.",
     rollingRestart:

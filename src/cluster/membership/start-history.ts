@@ -82,7 +82,7 @@ export class StartHistory {
       message:
         `${node} at ${address} runs on an outdated copy of its data directory, unless the refusing node runs on a backup: ` +
         `start ${missing} of ${node} used another directory. Use that one, or join a new node with --replaces ${node} and run: flotilla replace ${node} <new name>. ` +
-        `To keep this directory, read "Readmit a data directory" in docs/internals/copied-directories.md and restart ${node} with --supersede-start ${missing}`,
+        `To keep this directory, read docs/operations.md#readmit-a-data-directory and restart ${node} with --supersede-start ${missing}`,
     };
   }
 
