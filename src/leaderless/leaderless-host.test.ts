@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { clockOf, setClock } from "../../protocol/client/causal-clock.ts";
-import { keyspaceId, logIndex, nodeId, shardId } from "../../protocol/ids.ts";
+import { keyspaceId, logIndex, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
   type ClientResponse,
   type Get,
@@ -18,7 +18,7 @@ import { ReplicaSets } from "./core/replica-sets.ts";
 import { timestampAt } from "./core/version.ts";
 import { FIRST_PATIENCE_MS } from "./write-coordinator.ts";
 
-const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [never, never, never];
+const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 
 const put = (key: string, value: string, level?: QuorumLevel, context?: Uint8Array): Put => ({
   kind: "put",
@@ -60,7 +60,7 @@ async function started(
 
 async function read(
   cluster: LeaderlessCluster,
-  node: never,
+  node: NodeId,
   key: string,
   level: Get["consistency"] = "quorum",
 ) {
@@ -288,7 +288,7 @@ describe("a leaderless keyspace", () => {
       limit: 5,
       keysOnly: false,
       consistency: "quorum",
-      shard: 0 as never,
+      shard: shardId(0),
       keyspace: KEYSPACE,
     } as const;
     const page = await cluster.answer(n3, scan);
@@ -305,7 +305,7 @@ describe("an acknowledged write of a leaderless keyspace", () => {
   /** Writes `value` to `node` alone. */
   async function putAlone(
     cluster: LeaderlessCluster,
-    node: never,
+    node: NodeId,
     key: string,
     value: string,
   ): Promise<void> {
@@ -410,7 +410,7 @@ test.each([false, true])(
     cluster.sets = new ReplicaSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
     const answers: ClientResponse[] = [];
     const page = { kind: "scan", start: utf8(""), end: undefined, limit: 1, keysOnly: false } as const;
-    const scan = { ...page, consistency: "quorum", shard: 0 as never, keyspace: KEYSPACE } as const;
+    const scan = { ...page, consistency: "quorum", shard: shardId(0), keyspace: KEYSPACE } as const;
     for (const request of [put("k", "after"), get("k"), scan]) {
       void cluster.execute(n1, request).then((answer) => answers.push(answer));
     }
@@ -533,7 +533,7 @@ describe("a deleted key of a leaderless keyspace stays deleted", () => {
     for (const key of keys) void cluster.execute(n1, erase(key));
     await cluster.answer(n1, put("z", "last"));
     const scan = { kind: "scan", start: utf8(""), end: undefined, limit: 1, keysOnly: false } as const;
-    const request = { ...scan, consistency: "quorum", shard: 0 as never, keyspace: KEYSPACE } as const;
+    const request = { ...scan, consistency: "quorum", shard: shardId(0), keyspace: KEYSPACE } as const;
     expect(await cluster.answer(n1, request)).toMatchObject({ entries: [{ key: utf8("z") }], more: false });
   });
 });
@@ -567,7 +567,7 @@ test("replicas converge after any faults, and keep the last acknowledged write o
     const possible = new Map<string, Set<string | undefined>>();
     for (let step = 0; step < 120; step++) {
       const fault = random.below(20);
-      const node = cluster.nodes[random.below(3)] as never;
+      const node = cluster.nodes[random.below(3)]!;
       if (fault === 0) cluster.isolate(node);
       else if (fault === 1) cluster.lossPercent = random.below(40);
       else if (fault === 2) cluster.members.get(node)!.skewMs = random.below(8_000) - 4_000;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { seededRandom } from "../lib/prng.ts";
-import { KEY_BYTES, makeValues, writeKey } from "./keys.ts";
+import { KEY_BYTES, KEYS_END, makeValues, writeKey } from "./keys.ts";
 import { KeySpace, type OperationKind, SCAN_LIMIT_MAX, Workload, type WorkloadName } from "./workload.ts";
 
 const SEED = 7;
@@ -56,15 +56,24 @@ test("a key exists after its insert and all earlier ones were answered", () => {
   expect(keys.count).toBe(13);
 });
 
-test("keys have 16 bytes and sort by their numbers", () => {
+test(`distinct numbers give distinct keys, which sort by number and before the end of a scan (seed ${SEED})`, () => {
+  const random = seededRandom(SEED);
+  const numbers = Array.from({ length: 13 }, (_, digits) => 10 ** digits).flatMap((power) => [
+    10 * power - 1,
+    power,
+    Math.floor(power * (1 + random.below(9000) / 1000)),
+  ]);
+  // The drivers reuse one buffer, so a short number must overwrite the digits of a longer one.
   const target = new Uint8Array(KEY_BYTES + 2);
-  const text = (key: number): string => {
-    writeKey(target, 1, key);
-    return Buffer.from(target.subarray(1, 1 + KEY_BYTES)).toString();
-  };
-  expect(text(0)).toBe("key0000000000000");
-  expect(text(987_654_321_012)).toBe("key0987654321012");
-  expect(text(42)).toBe("key0000000000042");
+  const descending = [...new Set([0, ...numbers])].sort((a, b) => b - a);
+  let above = KEYS_END;
+  for (const number of descending) {
+    writeKey(target, 1, number);
+    const key = Buffer.from(target.subarray(1, 1 + KEY_BYTES)).toString();
+    expect(key < above, `${key} sorts before ${above}`).toBe(true);
+    expect(Number(key.slice("key".length))).toBe(number);
+    above = key;
+  }
   expect([target[0], target[KEY_BYTES + 1]]).toEqual([0, 0]);
 });
 

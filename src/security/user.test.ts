@@ -162,10 +162,26 @@ test("any rules either make a user, or are refused and change nothing", () => {
     fc.string({ maxLength: 12 }),
     fc.string({ unit: "binary", maxLength: 6 }),
   );
+  const existing = () => [userWith("on", "~b*", "&news", "+get")];
+  const outcomes = new Set<string>();
   fc.assert(
-    fc.property(fc.array(rule, { maxLength: 8 }), (rules) => {
-      if (faultOfUser([], "app", rules) !== undefined) return;
-      const [user] = afterChange([], "app", rules);
+    fc.property(fc.boolean(), fc.array(rule, { maxLength: 8 }), (exists, rules) => {
+      const users = exists ? existing() : [];
+      const fault = faultOfUser(users, "app", rules);
+      outcomes.add(fault === undefined ? "accepted" : "refused");
+      // The valid rules before a refused one must not have changed the stored user.
+      expect(users).toEqual(exists ? existing() : []);
+      const expectedOutcome = rules.reduce<User | string>(
+        (user, next) => (typeof user === "string" ? user : withRule(user, next)),
+        users[0] ?? newUser("app"),
+      );
+      if (typeof expectedOutcome === "string") {
+        expect(fault).toBe(expectedOutcome);
+        return;
+      }
+      expect(fault).toBeUndefined();
+      const [user] = afterChange(users, "app", rules);
+      expect(user).toEqual(expectedOutcome);
       expect(user!.name).toBe("app");
       expect(["+@all", "-@all"]).toContain(user!.commands[0]!);
       const permissions = new Permissions(user!, COMMANDS);
@@ -178,4 +194,5 @@ test("any rules either make a user, or are refused and change nothing", () => {
     }),
     { seed, numRuns: 3_000 },
   );
+  expect([...outcomes].sort()).toEqual(["accepted", "refused"]);
 });

@@ -236,7 +236,7 @@ test("a node is not named while it catches up, or from the moment at which it be
   await cluster.expectSpread(except("n2"), ALL);
 });
 
-test("nodes that are cut off name nobody, and the rest keeps its clients though a group has no majority", async () => {
+test("nodes that are cut off name no master, and the rest keeps its clients though a group has no majority", async () => {
   const cluster = await start();
   const { shards } = cluster.machine("n1").topology()!;
   // Two nodes that are the majority of exactly one group.

@@ -1,25 +1,56 @@
 import { expect, spyOn, test } from "bun:test";
-import { sendCommands } from "../../../../test/support/server/random/compare.ts";
-import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { systemClock } from "../../../env/system-clock.ts";
-import { Replica } from "../../../replica/replica.ts";
+import { OutgoingPeer } from "../../../peers/outgoing-peer.ts";
+import { LuaHost } from "../../../redis/lua/lua-host.ts";
 
 const start = serverPerTest();
 const CALL = "return redis.pcall(unpack(ARGV))";
 
 test("the node that receives a script sends heartbeats while it compiles the script", async () => {
   const clock = systemClock();
-  const client = await RawClient.connect((await start({}, { clock })).port);
-  // Each reading advances the clock, so the compilation outlasts several ticks on any machine.
-  let nowMs = clock.nowMs();
-  spyOn(clock, "nowMs").mockImplementation(() => ++nowMs);
-  using heartbeats = spyOn(Replica.prototype, "keepAlive");
-  const [reply] = await sendCommands(client, [["SCRIPT", "LOAD", `return ${"a or ".repeat(1500)}a`]]);
-  client.close();
-  expect(reply).toStartWith("$40");
-  expect(heartbeats).toHaveBeenCalled();
+  const nodes = await startMemoryNodes(3, { clock, server: { stopMsMax: 200 } });
+  await using _ = {
+    [Symbol.asyncDispose]: async () => void (await Promise.all(nodes.map(({ node }) => node.stop()))),
+  };
+  using client = await RespClient.connect(nodes[0]!.port);
+  expect(await client.call("SET", "ready", "1")).toBe("+OK");
+  // During the compilation, each reading advances the clock, so that the compilation lasts 40 ticks of 5 ms
+  // even on a fast machine.
+  let isCompiling = false;
+  let skewMs = 0;
+  spyOn(clock, "nowMs").mockImplementation(() => {
+    if (isCompiling && skewMs < 200) skewMs++;
+    return performance.now() + skewMs;
+  });
+  const { check } = LuaHost.prototype;
+  using _check = spyOn(LuaHost.prototype, "check").mockImplementation(function (this: LuaHost, script) {
+    isCompiling = true;
+    const error = check.call(this, script);
+    isCompiling = false;
+    return error;
+  });
+  // The event loop is blocked, so a heartbeat counts only if the node also flushes it to the socket.
+  const queued = new Set<OutgoingPeer>();
+  let flushed = 0;
+  const { send, flush } = OutgoingPeer.prototype;
+  using _send = spyOn(OutgoingPeer.prototype, "send").mockImplementation(function (
+    this: OutgoingPeer,
+    group,
+    message,
+  ) {
+    if (isCompiling && message.kind.startsWith("heartbeat")) queued.add(this);
+    send.call(this, group, message);
+  });
+  using _flush = spyOn(OutgoingPeer.prototype, "flush").mockImplementation(function (this: OutgoingPeer) {
+    if (isCompiling && queued.delete(this)) flushed++;
+    flush.call(this);
+  });
+  expect(await client.call("SCRIPT", "LOAD", `return ${"a or ".repeat(1500)}a`)).toStartWith("$40");
+  // One round of heartbeats reaches at most two peers, so the node has sent several rounds.
+  expect(flushed).toBeGreaterThan(2);
 });
 
 test("as in Redis 7.2, WAIT returns at once in scripts and transactions", async () => {

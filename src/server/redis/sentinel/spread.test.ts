@@ -159,7 +159,7 @@ describe("answers", () => {
     expect(answers).toEqual([["c"], ["e"]]);
   });
 
-  test("name nobody in a minority, even if it has the majority of a group", () => {
+  test("name no master in a minority, even if it has the majority of a group", () => {
     const world = new World();
     world.run(3_000);
     world.run(100, { down: "bce" });
