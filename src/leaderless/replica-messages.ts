@@ -375,7 +375,7 @@ export function decodeReplicaMessages(body: Uint8Array, handle: (message: Replic
     const codec = CODECS[kind];
     if (items !== 2 + codec.items) reader.refuse(`a ${kind} message of ${items} items`);
     const id = reader.uint();
-    // A copy of each message would be slow.
+    // Add `kind` and `id` to the decoded object in place, because copying each message would be slow.
     const message = codec.decode(reader) as { kind?: keyof Fields; id?: number };
     message.kind = kind;
     message.id = id;

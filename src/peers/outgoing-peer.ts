@@ -44,7 +44,7 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
-/** After `silentMs` is read, the peer is pinged more often for this long. */
+/** How long this node pings the peer more often after a caller has read `OutgoingPeer.silentMs`. */
 const WATCHED_MS = 1_000;
 /**
  * A peer is pinged at least this often, because its pong carries its wall-clock time, which this node

@@ -26,7 +26,10 @@ export interface LeaderCandidate {
   readonly mayLead: boolean;
 }
 
-/** The node that should lead each group; `undefined` where no voter may. `widths`: see `RingOptions`. */
+/**
+ * Returns the node that should lead each group, or `undefined` for a group in which no voter may lead.
+ * `widths` holds the number of shards in each group; by default, all groups count equally.
+ */
 export function preferredLeaders(
   groups: readonly LedGroup[],
   candidates: readonly LeaderCandidate[],

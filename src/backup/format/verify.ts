@@ -15,7 +15,10 @@ export interface BackupReport {
   readonly keys: number;
   /** The archived records of effects. */
   readonly writes: number;
-  /** No revision in the backup is higher, nor one from which the id of a collection was taken. */
+  /**
+   * The highest revision in the backup, including the revisions from which collections took their ids. A
+   * restored cluster continues above it.
+   */
   readonly revisionMax: number;
   /** The JSON files lack this fact if version 0.3.0 wrote them. */
   readonly hasFieldDeadlines: boolean;

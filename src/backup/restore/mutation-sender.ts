@@ -73,8 +73,8 @@ export class MutationSender {
   }
 
   /**
-   * Whether the mutation needs `copyBetweenGroups`. The original had one group then, and the target has
-   * several.
+   * Whether the mutation needs `copyBetweenGroups`. It does if it copies pages between two shards that were
+   * in the same group of the original cluster, but are in different groups of the target.
    */
   spansGroups(mutation: Mutation): mutation is CopyPages {
     return (

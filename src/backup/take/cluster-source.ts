@@ -81,7 +81,7 @@ export class ClusterSource {
     return (await this.#persist(() => this.changedCatalog(undefined)))!;
   }
 
-  /** `undefined`: the version is still `known`. */
+  /** Reads the cluster's catalog. Resolves to `undefined` if the catalog still has the version `known`. */
   async changedCatalog(known: number | undefined): Promise<CatalogVersion | undefined> {
     const found = await readCatalog(this.runner, known);
     if (found === undefined || found.clusterId === this.clusterId) return found;

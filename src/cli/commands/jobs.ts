@@ -1,4 +1,4 @@
-/** The long commands that move data into and out of a cluster. */
+/** The long-running commands, which run only in a shell: those that move data, and `watch`. */
 
 import type { Command, JobAction } from "../command.ts";
 import { BACKUP_COMMAND } from "./backup.ts";

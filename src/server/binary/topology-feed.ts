@@ -7,7 +7,9 @@ import type { ClientResponse } from "../../../protocol/messages.ts";
 
 /** A connection whose client subscribed to topology changes. */
 export interface TopologySubscriber {
-  /** The view of the topology that it was sent last; `undefined` before the first. */
+  /**
+   * The `view` number of the last topology that this subscriber received, or `undefined` if it has none yet.
+   */
   readonly knownView: number | undefined;
   /** Sends a topology. Does nothing while the client has unread replies: a later sweep tries again. */
   pushTopology(update: TopologyUpdate): void;
