@@ -27,11 +27,11 @@ test("every page and heading that code, messages and deployment files mention ex
   expect(mentions.filter(({ target }) => !exists(target))).toEqual([]);
 });
 
-test("only two pages of the manual name versions", () => {
+test("only the page on upgrades names versions", () => {
   const pages = filesMatching("docs/*.md");
   const namesVersions = (page: string): boolean =>
     /(?<![\d.])0\.\d\.\d(?![\d.]\d)|level \d/.test(withoutCodeBlocks(textOf(page)));
-  expect(["README.md", ...pages].filter(namesVersions)).toEqual(["docs/performance.md", "docs/upgrade.md"]);
+  expect(["README.md", ...pages].filter(namesVersions)).toEqual(["docs/upgrade.md"]);
 });
 
 /**
