@@ -24,7 +24,14 @@ import { freePorts } from "../support/free-port.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
 import { RUNTIMES } from "./runtimes.ts";
 
-const PACKAGE_BYTES_MAX = 8_200_000;
+/**
+ * The package has about 8 MB. This bound leaves room for ordinary growth, and catches the large mistakes that
+ * no file name shows: a bundled runtime or development library, or commands that no longer share their code.
+ */
+const PACKAGE_BYTES_MAX = 12_000_000;
+/** Tests, benchmarks, source maps, archives, and the TypeScript sources of what `dist` holds as bundles. */
+const UNWANTED_FILE =
+  /\.(test|bench)\.|\.(map|tgz|tsbuildinfo)$|(^|\/)(node_modules|test|bench)\/|^dist\/.*(?<!\.d)\.tsx?$/;
 const INSTALL_MS_MAX = 120_000;
 /** More than a memtable: the engine's background thread has to write tables. */
 const ENGINE_PROGRAM = `
@@ -121,7 +128,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 }, INSTALL_MS_MAX);
 
-test("the package is small, and has neither data nor dependencies", () => {
+test("the package has neither data nor dependencies", () => {
   expect(packagesOf(project)).toEqual(["flotilla"]);
   const installed = join(project, "node_modules/flotilla");
   expect(readdirSync(installed).sort()).toEqual([
@@ -137,10 +144,27 @@ test("the package is small, and has neither data nor dependencies", () => {
     "package.json",
     "protocol",
   ]);
-  const bytes = filesIn(installed).reduce((sum, name) => sum + statSync(join(installed, name)).size, 0);
-  expect(bytes).toBeLessThan(PACKAGE_BYTES_MAX);
   // Packing has changed it for a moment.
   expect(run(source, "cat", "package.json")).toBe(run(ROOT, "cat", "package.json"));
+});
+
+test("the package has no tests, source maps or duplicated bundles, and stays small", () => {
+  const installed = join(project, "node_modules/flotilla");
+  const files = filesIn(installed);
+  expect(files.filter((name) => UNWANTED_FILE.test(name))).toEqual([]);
+  const bundles = files.filter((name) => /^dist\/.*\.(c?js|wasm)$/.test(name));
+  expect(bundles).toContain("dist/client.js");
+  const textOf = (name: string): string => readFileSync(join(installed, name), "latin1");
+  expect(bundles.filter((name) => textOf(name).includes("//# sourceMappingURL=data:"))).toEqual([]);
+  expect([...Map.groupBy(bundles, textOf).values()].filter((equal) => equal.length > 1)).toEqual([]);
+  const bytes = files.reduce((sum, name) => sum + statSync(join(installed, name)).size, 0);
+  expect(bytes).toBeLessThan(PACKAGE_BYTES_MAX);
+});
+
+test("the package has every page of the reference", () => {
+  const pages = filesIn(join(project, "node_modules/flotilla/docs/reference")).sort();
+  expect(pages).toContain("README.md");
+  expect(pages).toEqual(filesIn(join(ROOT, "docs/reference")).sort());
 });
 
 test("the package has the licenses of the compiled Lua interpreter and of the libraries", () => {
