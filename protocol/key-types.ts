@@ -1,4 +1,84 @@
-/** The names that Redis' TYPE returns. The index is the number in stored metadata and in messages. */
-export const KEY_TYPES = ["string", "list", "set", "zset", "hash", "stream"] as const;
-export type KeyType = (typeof KEY_TYPES)[number];
+/**
+ * The data types of keys, with one row for each. `docs/internals/adding-a-feature.md` explains how to add a
+ * type.
+ */
+
+interface KeyTypeRow {
+  /** Identifies the type in stored metadata and in messages. A new type takes the next number. */
+  readonly number: number;
+  /** The reply of TYPE, which SCAN also accepts after its option TYPE. */
+  readonly redisName: string;
+  /** The reply of OBJECT ENCODING, unless `src/redis/commands/object.ts` finds a compact encoding. */
+  readonly encoding: string;
+  /** The command that counts the elements. `undefined`: a value has no elements. */
+  readonly lengthCommand: string | undefined;
+  /** What a value consists of, for messages. */
+  readonly unit: readonly [one: string, several: string];
+  /** Whether the key stays when its value becomes empty. */
+  readonly survivesEmpty: boolean;
+}
+
+export const KEY_TYPE_ROWS = {
+  string: {
+    number: 0,
+    redisName: "string",
+    encoding: "raw",
+    lengthCommand: undefined,
+    unit: ["byte", "bytes"],
+    survivesEmpty: true,
+  },
+  list: {
+    number: 1,
+    redisName: "list",
+    encoding: "quicklist",
+    lengthCommand: "LLEN",
+    unit: ["element", "elements"],
+    survivesEmpty: false,
+  },
+  set: {
+    number: 2,
+    redisName: "set",
+    encoding: "hashtable",
+    lengthCommand: "SCARD",
+    unit: ["member", "members"],
+    survivesEmpty: false,
+  },
+  zset: {
+    number: 3,
+    redisName: "zset",
+    encoding: "skiplist",
+    lengthCommand: "ZCARD",
+    unit: ["member", "members"],
+    survivesEmpty: false,
+  },
+  hash: {
+    number: 4,
+    redisName: "hash",
+    encoding: "hashtable",
+    lengthCommand: "HLEN",
+    unit: ["field", "fields"],
+    survivesEmpty: false,
+  },
+  stream: {
+    number: 5,
+    redisName: "stream",
+    encoding: "stream",
+    lengthCommand: "XLEN",
+    unit: ["entry", "entries"],
+    survivesEmpty: true,
+  },
+} as const satisfies Readonly<Record<string, KeyTypeRow>>;
+
+export type KeyType = keyof typeof KEY_TYPE_ROWS;
 export type CollectionType = Exclude<KeyType, "string">;
+
+/** The index of a type is its number. */
+export const KEY_TYPES: readonly KeyType[] = (Object.keys(KEY_TYPE_ROWS) as KeyType[]).sort(
+  (a, b) => KEY_TYPE_ROWS[a].number - KEY_TYPE_ROWS[b].number,
+);
+
+/** The type with this `redisName`, ignoring case. Returns `undefined` for any other name, such as `none`. */
+export function keyTypeNamed(redisName: string): KeyType | undefined {
+  const wanted = redisName.toLowerCase();
+  return KEY_TYPES.find((type) => KEY_TYPE_ROWS[type].redisName.toLowerCase() === wanted);
+}

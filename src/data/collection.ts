@@ -10,6 +10,7 @@
  *     hash.save("hset");                         // hands those edits to the transaction, which logs them
  */
 
+import { KEY_TYPE_ROWS } from "../../protocol/key-types.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import {
   type CollectionType,
@@ -22,6 +23,7 @@ import {
 } from "./collection-header.ts";
 import { DecodedCollection } from "./decoded-collection.ts";
 import { wrongType } from "./errors.ts";
+import type { EventName } from "./events.ts";
 import { fieldExpiryIn, firstDeadlineOfKey } from "./field-expiry.ts";
 import { noteRead } from "./note-read.ts";
 import type { Transaction } from "./transaction.ts";
@@ -101,14 +103,15 @@ export class Collection {
 
   /**
    * Writes the changes to the transaction, with the keyspace notification `event`. As in Redis, an empty
-   * collection is deleted unless it is a stream. Do not call `save` again after it has deleted the key.
+   * collection is deleted, unless its type has `survivesEmpty`. Do not call `save` again after it has deleted
+   * the key.
    */
-  save(event: string): void {
+  save(event: EventName): void {
     // Mark the collection as edited until the save is complete. If the transaction refuses a part of the
     // changes, the mark stays, and no later command reuses the half-saved collection.
     this.#decoded.isEdited = true;
     this.#pages.save();
-    if (this.tree.root.length === 0 && this.type !== "stream") this.#delete(event);
+    if (this.tree.root.length === 0 && !KEY_TYPE_ROWS[this.type].survivesEmpty) this.#delete(event);
     else this.#saveMetadata(event);
   }
 
@@ -117,16 +120,16 @@ export class Collection {
    * Use it instead of removing all items, or instead of `save` if none of the remaining items counts, as in a
    * hash whose fields have all expired.
    */
-  discard(event: string): void {
+  discard(event: EventName): void {
     this.notify(event);
     this.#transaction.delete(this.#key, "del");
   }
 
-  notify(event: string): void {
+  notify(event: EventName): void {
     this.#transaction.notify(this.#key, event);
   }
 
-  #delete(event: string): void {
+  #delete(event: EventName): void {
     const transaction = this.#transaction;
     const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
@@ -136,7 +139,7 @@ export class Collection {
     transaction.delete(this.#key, "del", !isNew);
   }
 
-  #saveMetadata(event: string): void {
+  #saveMetadata(event: EventName): void {
     const { type, state } = this;
     const { root } = this.tree;
     const { edits } = root;

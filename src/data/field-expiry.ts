@@ -5,7 +5,7 @@
  *
  *     state = 01, u56 first deadline, u56 last deadline, u48 fields with a deadline, u8 whether other fields exist
  */
-import { KEY_TYPES } from "../../protocol/key-types.ts";
+import { KEY_TYPE_ROWS } from "../../protocol/key-types.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { type CollectionHeader, STATE_OFFSET } from "./collection-header.ts";
 import { HASHED } from "./hashed-keys.ts";
@@ -30,7 +30,7 @@ interface StoredWithDeadline extends Stored {
 export const DEADLINE_BYTES = 7;
 const COUNT_BYTES = 6;
 const STATE_BYTES = 2 + 2 * DEADLINE_BYTES + COUNT_BYTES;
-const HASH = KEY_TYPES.indexOf("hash");
+const HASH = KEY_TYPE_ROWS.hash.number;
 
 /**
  * Returns the log time at which a key ceases to exist, or 0 for never. That is the key's own deadline, unless

@@ -15,6 +15,7 @@ import { concatBytes } from "../lib/bytes.ts";
 import { Collection } from "./collection.ts";
 import { hasExpired } from "./deadlines.ts";
 import { DataError } from "./errors.ts";
+import type { EventName } from "./events.ts";
 import { DEADLINE_BYTES, encodeFieldExpiry, fieldExpiryIn } from "./field-expiry.ts";
 import { COMPACT_FIELDS_MAX, FieldMap } from "./field-map.ts";
 import { HASHED, hashedKey, type ScanRange, scanHashed } from "./hashed-keys.ts";
@@ -172,7 +173,7 @@ export class Hash {
   }
 
   /** Writes the changes to the transaction. Deletes the key if no unexpired field is left. */
-  save(event: string): void {
+  save(event: EventName): void {
     const { collection } = this;
     if (this.#hasRemovedExpired) collection.notify(FIELDS_EXPIRED);
     this.#hasRemovedExpired = false;

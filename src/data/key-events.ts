@@ -1,12 +1,13 @@
 /** What replicas report about their keys, for keyspace notifications and client-side caching. */
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
+import type { EventName } from "./events.ts";
 
 export interface KeyEvent {
   readonly shard: ShardId;
   readonly keyspace: KeyspaceId | undefined;
   readonly key: Uint8Array;
-  /** The name that Redis uses, `FLUSH_EVENT`, or `NO_EVENT` for a change that Redis does not announce. */
+  /** An `EventName`, or an event that only a newer version knows. */
   readonly name: string;
   /** 0: the event has no place in a log, and only one node reports it. */
   readonly revision: number;
@@ -17,6 +18,7 @@ export interface KeyEvent {
 /** All keys of the keyspace in the shard were deleted. */
 export const FLUSH_EVENT = "flushdb";
 
+export const EXPIRED = "expired";
 export const EVICTED = "evicted";
 
 /** The consumer of keyspace events. */
@@ -30,7 +32,7 @@ export interface KeyObserver {
   /** A replica of `shards` has advanced from one revision to another, with these events. */
   applied(shards: ShardRange, from: number, to: number, events: readonly KeyEvent[]): void;
   /** Reports an event that no log holds. The key is borrowed. */
-  happened(keyspace: KeyspaceId | undefined, key: Uint8Array, name: string): void;
+  happened(keyspace: KeyspaceId | undefined, key: Uint8Array, name: EventName): void;
 }
 
 /** How far a replica has applied the log of its group. */

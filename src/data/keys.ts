@@ -7,6 +7,7 @@ import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/message
 import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf, usageOf } from "./collection-header.ts";
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "./deadlines.ts";
 import { TransactionAborted } from "./errors.ts";
+import type { EventName } from "./events.ts";
 import { copiedValue, FALSE, TRUE } from "./responses.ts";
 import { getStringEntry } from "./string.ts";
 import type { KeyEntry, Transaction } from "./transaction.ts";
@@ -109,7 +110,7 @@ function rewritePages(
   return id;
 }
 
-function store(transaction: Transaction, key: Uint8Array, entry: KeyEntry, event: string): void {
+function store(transaction: Transaction, key: Uint8Array, entry: KeyEntry, event: EventName): void {
   if (entry.isCollection) transaction.putCollection(key, entry.value, entry.expiresAt, event);
   else transaction.put(key, entry.value, entry.expiresAt, event);
 }

@@ -13,6 +13,7 @@ import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
+import type { EventName } from "./events.ts";
 import type { KeptPages } from "./tree/kept-pages.ts";
 import type { Work } from "./work-meter.ts";
 
@@ -68,25 +69,25 @@ export interface Transaction extends PageStore {
    * Sets a key to a string. If the key held a collection, its pages are deleted. `deadline` must be after
    * `nowMs`, or 0 for none.
    */
-  put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void;
+  put(key: Uint8Array, value: Uint8Array, deadline: number, event: EventName): void;
   /** Like `put`, for the metadata of a collection. The pages that `metadata` refers to are not deleted. */
-  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void;
+  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: EventName): void;
   /**
    * Replaces up to `length` bytes at `offset` with `bytes`, and keeps the deadline. A missing key counts as
    * empty, and a value shorter than `offset` is padded with zeros. The log holds only the change.
    */
-  splice(key: Uint8Array, offset: number, length: number, bytes: Uint8Array, event: string): void;
+  splice(key: Uint8Array, offset: number, length: number, bytes: Uint8Array, event: EventName): void;
   /** Changes the deadline of a key, if it exists. `deadline` must be after `nowMs`, or 0 for none. */
-  setDeadline(key: Uint8Array, deadline: number, event: string): void;
+  setDeadline(key: Uint8Array, deadline: number, event: EventName): void;
   /**
    * Deletes a key, and the pages of its collection unless `keepsPages` is set. Set it if the caller has
    * already deleted the pages, or hands them to another key.
    */
-  delete(key: Uint8Array, event: string, keepsPages?: boolean): void;
+  delete(key: Uint8Array, event: EventName, keepsPages?: boolean): void;
   /** Deletes all keys of a shard. */
   clear(shard: ShardId): void;
   /** Reports one more keyspace notification for a key that the transaction has written. */
-  notify(key: Uint8Array, event: string): void;
+  notify(key: Uint8Array, event: EventName): void;
 
   /**
    * To be called before a command that could add data. Throws `TransactionAborted` (KEYSPACE_FULL) if the
@@ -138,7 +139,7 @@ export interface Transaction extends PageStore {
     metadata: Uint8Array,
     deadline: number,
     indexedDeadline: number,
-    event: string,
+    event: EventName,
   ): void;
   /**
    * Applies `splices` to the metadata of a collection that the command has opened.
@@ -146,7 +147,7 @@ export interface Transaction extends PageStore {
    * `editedBytes` counts toward the limit on the total size of the values that one step edits. Each key must
    * count only once: pass the metadata's size for a key's first edit, and 0 for later edits.
    */
-  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
+  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: EventName): void;
 
   /** Returns a token for WATCH, to pass to `isUnchanged` later. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
@@ -348,4 +349,5 @@ export interface ScanPage {
 export const SETTLEMENTS = ["delivered", "abandoned", "renewed"] as const;
 export type Settlement = (typeof SETTLEMENTS)[number];
 
+/** The event of a change that Redis does not announce. */
 export const NO_EVENT = "";

@@ -1,5 +1,8 @@
 /** Converts between the forms of a value. */
+
+import { KEY_TYPE_ROWS } from "../../protocol/key-types.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { utf8 } from "../lib/bytes.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
 import { RDB_TYPE, type RdbEntry, type RdbField, type RdbValue } from "../redis/rdb/value.ts";
@@ -15,13 +18,14 @@ type WithArray<Type> = Type extends Collection
   ? Omit<Type, "elements"> & { readonly elements: readonly ElementOf<Type>[] }
   : never;
 
-export const LENGTH_COMMANDS = {
-  list: "LLEN",
-  set: "SCARD",
-  hash: "HLEN",
-  zset: "ZCARD",
-  stream: "XLEN",
-} as const;
+/** How a command adds the elements of a collection to a key. */
+export interface Addition {
+  readonly command: string;
+  /** For each element, the arguments that follow the key. */
+  readonly items: Iterable<readonly Uint8Array[]>;
+  /** Whether sending the command a second time leaves the collection unchanged. */
+  readonly isRepeatable: boolean;
+}
 
 /** By `RDB_TYPE`, whose names begin with the type. */
 const TYPES = new Map<number, string | undefined>(
@@ -77,8 +81,34 @@ export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
   if (last?.type === "stream") {
     const state = last.state();
     yield { type: "stream", elements: elements as RdbEntry[], state: () => state, bytes, isLast: true };
-  } else if (last === undefined || elements.length === 0) throw new Refusal("the collection is empty");
-  else yield chunk(last.type, true);
+  } else if (last !== undefined && (elements.length > 0 || KEY_TYPE_ROWS[last.type].survivesEmpty))
+    yield chunk(last.type, true);
+  else throw new Refusal("the collection is empty");
+}
+
+/**
+ * Leaves out the deadlines of hash fields. A stream needs a command for each entry, so it has no `Addition`.
+ */
+export function additionOf(value: Exclude<Collection, { type: "stream" }>): Addition {
+  switch (value.type) {
+    case "list":
+      return addition("RPUSH", false, value.elements, (element) => [element]);
+    case "set":
+      return addition("SADD", true, value.elements, (member) => [member]);
+    case "hash":
+      return addition("HSET", true, value.elements, ([field, bytes]) => [field, bytes]);
+    case "zset":
+      return addition("ZADD", true, value.elements, ({ member, score }) => [utf8(scoreText(score)), member]);
+  }
+}
+
+function addition<Element>(
+  command: string,
+  isRepeatable: boolean,
+  elements: Iterable<Element>,
+  argumentsOf: (element: Element) => readonly Uint8Array[],
+): Addition {
+  return { command, isRepeatable, items: Iterator.from(elements).map(argumentsOf) };
 }
 
 /** A score as ZADD takes it. */

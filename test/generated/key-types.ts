@@ -1,4 +1,6 @@
 /** Every type of key: how to create one that the command samples accept, and how to read it. */
+
+import { KEY_TYPES, keyTypeNamed, type KeyType as StoredType } from "../../protocol/key-types.ts";
 import { withoutTimes } from "../support/server/random/replies.ts";
 import type { RespClient, Word } from "../support/server/resp-client.ts";
 
@@ -35,11 +37,11 @@ const TYPES = {
     ],
   },
   hyperloglog: { create: (key, element) => [["PFADD", key, element]], read: (key) => [["PFCOUNT", key]] },
-} as const satisfies Record<string, TypeCommands>;
+} as const satisfies Record<StoredType | "hyperloglog", TypeCommands>;
 
 export type KeyType = keyof typeof TYPES;
 
-export const COLLECTION_TYPES = ["hash", "list", "set", "zset", "stream"] as const;
+export const COLLECTION_TYPES = KEY_TYPES.filter((type) => type !== "string");
 
 /** The commands that replace a key. */
 export function createKey(type: KeyType, key: Word, element: Word): Commands {
@@ -57,7 +59,7 @@ export function readKey(type: KeyType, key: Word): Commands {
 export async function contentsOf(connection: RespClient, keys: readonly Word[]): Promise<string[]> {
   const types = await connection.pipeline(keys.map((key) => ["TYPE", key]));
   const reads = types.flatMap((type, i) =>
-    type === "+none" ? [] : readKey(type.slice(1) as KeyType, keys[i]!),
+    type === "+none" ? [] : readKey(keyTypeNamed(type.slice(1))!, keys[i]!),
   );
   const replies = await connection.pipeline(reads);
   return [

@@ -1,8 +1,9 @@
 /**
  * Every write command tells watchers the real type of the keys that it edits. The log stores a small edit of
- * a large collection as a splice, whose type comes from the table in `src/replica/feed/key-change.ts`.
+ * a large collection as a splice, whose type comes from the table in `src/data/events.ts`.
  */
 import { afterAll, expect, test } from "bun:test";
+import { KEY_TYPE_ROWS } from "../../protocol/key-types.ts";
 import { connect } from "../../src/client/client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -23,14 +24,16 @@ afterAll(async () => {
 function grow(type: KeyType, key: string): string[][] {
   return Array.from({ length: 12 }, (_, i) => {
     const element = `${key} has the long element ${i}`;
-    const commands: Partial<Record<KeyType, string[][]>> = {
+    const commands: Record<KeyType, string[][]> = {
+      string: [],
+      hyperloglog: [],
       hash: [["HSET", key, element, VALUE]],
       list: [["RPUSH", key, element]],
       set: [["SADD", key, element]],
       zset: [["ZADD", key, `${1000 + i}`, element]],
       stream: [["XADD", key, `8-${i + 1}`, element, VALUE]],
     };
-    return commands[type] ?? [];
+    return commands[type];
   }).flat();
 }
 
@@ -44,7 +47,8 @@ async function expectRealTypes(prefix: string, run: () => Promise<unknown>): Pro
   for await (const { kind, keyText, type, operation } of watcher) {
     if (keyText === `${prefix}end`) break;
     if (kind !== "update") continue;
-    expect(`${operation}: +${type}`).toBe(`${operation}: ${await connection.call("TYPE", keyText!)}`);
+    const redisName = type && KEY_TYPE_ROWS[type].redisName;
+    expect(`${operation}: +${redisName}`).toBe(`${operation}: ${await connection.call("TYPE", keyText!)}`);
     events.push(operation!);
   }
   return events;

@@ -4,12 +4,10 @@
  */
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { eventRowOf } from "../../data/events.ts";
 import { endOf } from "../../data/field-expiry.ts";
 import { concatBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ScratchEntry, ScratchMap } from "./scratch-file.ts";
-
-/** Events that a command may report without a mutation, and that never mean the removal of a last element. */
-const NOT_EMPTYING: ReadonlySet<string> = new Set(["expire", "persist", "hexpire", "xtrim"]);
 
 export class DeletedValues {
   /**
@@ -46,7 +44,8 @@ export class DeletedValues {
         entry?.isCollection && this.#notified !== undefined && equalBytes(this.#notified, name);
       if (entry !== undefined && !isEmptied) this.#pending.push([name, entry]);
     }
-    this.#notified = mutation.kind === "notify" && !NOT_EMPTYING.has(mutation.event) ? name : undefined;
+    this.#notified =
+      mutation.kind === "notify" && !eventRowOf(mutation.event)?.neverEmpties ? name : undefined;
   }
 
   /** A key that one record deletes and writes again was replaced, not deleted. */

@@ -1,5 +1,5 @@
 /** `get` of a collection: its first elements, read with Redis commands. */
-import type { CollectionType, KeyType } from "../../../protocol/key-types.ts";
+import { type CollectionType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
 import { type BytesReply, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import type { Client, CommandArgument } from "../../client/client.ts";
 import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
@@ -11,50 +11,39 @@ type Elements = BytesReply[] | Map<BytesReply, BytesReply>;
 
 interface CollectionReader {
   readonly name: string;
-  readonly unit: readonly [one: string, several?: string];
-  readonly lengthCommand: string;
   read(client: Client, key: Uint8Array, limit: number): Promise<Elements>;
 }
 
 const READERS: Readonly<Record<CollectionType, CollectionReader>> = {
   list: {
     name: "list",
-    unit: ["element"],
-    lengthCommand: "LLEN",
     read: (client, key, limit) => client.commandBytes(["LRANGE", key, 0, limit - 1]),
   },
   hash: {
     name: "hash",
-    unit: ["field"],
-    lengthCommand: "HLEN",
     read: async (client, key, limit) => new Map(await scanItems(client, "HSCAN", key, limit)),
   },
   set: {
     name: "set",
-    unit: ["member"],
-    lengthCommand: "SCARD",
     read: async (client, key, limit) =>
       (await scanItems(client, "SSCAN", key, limit)).map(([member]) => member),
   },
   zset: {
     name: "sorted set",
-    unit: ["member"],
-    lengthCommand: "ZCARD",
     read: (client, key, limit) => readPairs(client, ["ZRANGE", key, 0, limit - 1, "WITHSCORES"]),
   },
   stream: {
     name: "stream",
-    unit: ["entry", "entries"],
-    lengthCommand: "XLEN",
     read: (client, key, limit) => readPairs(client, ["XRANGE", key, "-", "+", "COUNT", limit]),
   },
 };
 
 /** The elements are not from one moment if the key changes meanwhile. */
 export async function collectionReply(client: Client, key: Uint8Array, limit: number): Promise<Reply> {
-  const type = await client.command<KeyType | "none">(["TYPE", key]);
-  if (type === "none" || type === "string") return valueReply(await client.get(key));
-  const { name, unit, lengthCommand, read } = READERS[type];
+  const type = keyTypeNamed(await client.command<string>(["TYPE", key]));
+  if (type === undefined || type === "string") return valueReply(await client.get(key));
+  const { name, read } = READERS[type];
+  const { unit, lengthCommand } = KEY_TYPE_ROWS[type];
   const length = await client.command<number>([lengthCommand, key]);
   const elements = await read(client, key, Math.max(1, Math.min(limit, length)));
   const more = length > limit;
@@ -65,7 +54,7 @@ export async function collectionReply(client: Client, key: Uint8Array, limit: nu
     isValue: true,
     notice: more ? `(${length - limit} more not shown: raise --limit)` : undefined,
     text: (look) =>
-      `(${name} of ${counted(length, ...unit)})\n${replyText(elements, look, type === "zset", Infinity)}`,
+      `(${name} of ${counted(length, unit[0], unit[1])})\n${replyText(elements, look, type === "zset", Infinity)}`,
     json: () => ({ found: true, type, length, value: replyAsJson(value), more }),
     raw: () => rawBytes(elements),
   };

@@ -1,12 +1,13 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
+import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { bytes, duration } from "../../health/figures.ts";
 import { EDITABLE_BYTES_MAX, editableLine, isSame, parseLine, parseWords, previewOf } from "../bytes.ts";
 import { Empty, Failure, type Row, Table } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
-import type { Collection, Element } from "./collections.ts";
+import { COLLECTIONS, type Collection, type Element } from "./collections.ts";
 import { cellsOf } from "./element-cells.tsx";
 import { ElementEditor } from "./element-editor.tsx";
 import { ElementInputs } from "./element-inputs.tsx";
@@ -19,7 +20,7 @@ import { confirmDiscard, useUnsaved } from "./unsaved.ts";
 interface Props {
   readonly store: Store;
   readonly name: Uint8Array;
-  readonly collection: Collection;
+  readonly type: CollectionType;
   readonly exists: boolean;
   readonly onWrite: () => void;
 }
@@ -33,15 +34,17 @@ interface Edit {
 }
 
 export function CollectionEditor(props: Props): JSX.Element {
-  const { store, name, collection, exists } = props;
-  const { columns, inputs, noun } = collection;
+  const { store, name, type, exists } = props;
+  const collection = COLLECTIONS[type];
+  const { columns, inputs } = collection;
+  const { lengthCommand, unit: noun } = KEY_TYPE_ROWS[type];
   const [search, setSearch] = useState("");
   const pages = usePages(
     useCallback(sourceOf(store, name, collection, search), [store, name, collection, search]),
     noun[1],
   );
   const length = useRequest(
-    useCallback(() => store.run<number>([collection.lengthCommand, name]), [store, name, collection]),
+    useCallback(() => store.run<number>([lengthCommand, name]), [store, name, lengthCommand]),
   );
   const [edit, setEdit] = useState<Edit | undefined>(undefined);
   const isEdited = edit?.lines.some((line, at) => line !== edit.original[at]) ?? false;
@@ -166,8 +169,10 @@ function sourceOf(
   };
 }
 
-function AddForm({ store, name, collection, exists, onWrite }: Props): JSX.Element {
-  const { hasWords, inputs, noun } = collection;
+function AddForm({ store, name, type, exists, onWrite }: Props): JSX.Element {
+  const collection = COLLECTIONS[type];
+  const { hasWords, inputs } = collection;
+  const noun = KEY_TYPE_ROWS[type].unit;
   const blank = inputs.map(() => "");
   const [lines, setLines] = useState<readonly string[]>(blank);
   useUnsaved(lines.some((line) => line !== ""));

@@ -1,4 +1,6 @@
 /** The Redis commands that read and edit each type of collection. */
+
+import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { hasCode } from "../api.ts";
 import { bytesOf, type JsonBytes } from "../bytes.ts";
@@ -15,13 +17,10 @@ export type Element = readonly Uint8Array[] & {
 };
 
 export interface Collection {
-  /** Singular and plural. */
-  readonly noun: readonly [string, string];
   readonly columns: readonly string[];
   /** The columns that the user fills in for a new or changed element. They are the last ones. */
   readonly inputs: readonly string[];
   readonly hasWords?: true;
-  readonly lengthCommand: string;
   read(store: Store, key: Uint8Array, cursor: string | undefined, count: number): Promise<Elements>;
   /** The cells in which a search looks; by default all. */
   searched?(element: Element): readonly Uint8Array[];
@@ -48,15 +47,14 @@ const KEY_GONE = "the key was deleted or replaced since this page was read; refr
 const NO_FIELD = -2;
 const NO_TTL = -1;
 
-export const COLLECTIONS: Readonly<Record<string, Collection>> = {
+export const COLLECTIONS: Readonly<Record<CollectionType, Collection>> = {
   hash: {
-    noun: ["field", "fields"],
     columns: ["Field", "Value"],
     inputs: ["Field", "Value"],
-    lengthCommand: "HLEN",
     read: (store, key, cursor, count) => scan(store, ["HSCAN", key, cursor ?? "0", "COUNT", count], 2),
     annotate: withTtls,
-    add: (store, key, inputs, exists) => addUnique(store, key, "HSETNX", inputs, exists && "HLEN"),
+    add: (store, key, inputs, exists) =>
+      addUnique(store, key, "HSETNX", inputs, exists && KEY_TYPE_ROWS.hash.lengthCommand),
     update: scripted(scripts.UPDATE_FIELD),
     remove: scripted(scripts.REMOVE_FIELD),
     async expire(store, key, [field], ttlMs) {
@@ -66,10 +64,8 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     },
   },
   list: {
-    noun: ["element", "elements"],
     columns: ["Index", "Value"],
     inputs: ["Value"],
-    lengthCommand: "LLEN",
     async read(store, key, cursor, count) {
       const first = Number(cursor ?? 0);
       // The range includes one neighbor at each end.
@@ -94,20 +90,17 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     },
   },
   set: {
-    noun: ["member", "members"],
     columns: ["Member"],
     inputs: ["Member"],
-    lengthCommand: "SCARD",
     read: (store, key, cursor, count) => scan(store, ["SSCAN", key, cursor ?? "0", "COUNT", count], 1),
-    add: (store, key, inputs, exists) => addUnique(store, key, "SADD", inputs, exists && "SCARD"),
+    add: (store, key, inputs, exists) =>
+      addUnique(store, key, "SADD", inputs, exists && KEY_TYPE_ROWS.set.lengthCommand),
     update: scripted(scripts.RENAME_MEMBER),
     remove: (store, key, element) => store.run(["SREM", key, ...element]),
   },
   zset: {
-    noun: ["member", "members"],
     columns: ["Member", "Score"],
     inputs: ["Member", "Score"],
-    lengthCommand: "ZCARD",
     async read(store, key, cursor, count) {
       const first = Number(cursor ?? 0);
       const command = ["ZRANGE", key, first, first + count, "WITHSCORES"];
@@ -117,16 +110,20 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     },
     searched: (element) => element.slice(0, 1),
     add: (store, key, [member, score], exists) =>
-      addUnique(store, key, "ZADD", ["NX", score!, member!], exists && "ZCARD").catch(explainScore),
+      addUnique(
+        store,
+        key,
+        "ZADD",
+        ["NX", score!, member!],
+        exists && KEY_TYPE_ROWS.zset.lengthCommand,
+      ).catch(explainScore),
     update: (...args) => scripted(scripts.UPDATE_SCORED)(...args).catch(explainScore),
     remove: scripted(scripts.REMOVE_SCORED),
   },
   stream: {
-    noun: ["entry", "entries"],
     columns: ["ID and time", "Fields and values"],
     inputs: ["Fields and values"],
     hasWords: true,
-    lengthCommand: "XLEN",
     async read(store, key, cursor, count) {
       const command = ["XREVRANGE", key, cursor ?? "+", "-", "COUNT", count + 1];
       const entries = await store.run<[string, JsonBytes[]][]>(command);

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
+import type { KeyType } from "../../../protocol/key-types.ts";
 import { bytes } from "../../health/figures.ts";
 import { parseLine, previewOf } from "../bytes.ts";
 import { Failure } from "../controls.tsx";
@@ -74,15 +75,16 @@ function OpenKey(
   const { store, explanation, onWrite } = props;
   // Each reload parses the name again, but the editors must see one key.
   const [key] = useState(props.bytes);
+  const storedType = (explanation.type ?? "string") as KeyType;
   // A collection vanishes with its last element. Its editor stays, because it may hold typed text.
-  const [newType, setNewType] = useState<string>(explanation.type ?? "string");
+  const [newType, setNewType] = useState(storedType);
   const [refreshes, setRefreshes] = useState(0);
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   useUnsaved(draft !== undefined && isChanged(draft));
   const action = useAction(store);
   const { valueBytes, expiresAtMs } = explanation;
   const exists = valueBytes !== null;
-  const type = exists ? (explanation.type ?? "string") : newType;
+  const type = exists ? storedType : newType;
   const resetEditors = (): void => {
     setRefreshes(refreshes + 1);
     setDraft(undefined);
@@ -95,7 +97,7 @@ function OpenKey(
   const chooseType = (select: HTMLSelectElement): void => {
     if (mayLeave()) {
       resetEditors();
-      setNewType(select.value);
+      setNewType(select.value as KeyType);
     } else select.value = newType;
   };
   const remove = async (): Promise<void> => {
@@ -146,7 +148,7 @@ function OpenKey(
       {type === "string" ? (
         <StringEditor key={refreshes} {...editor} draft={draft} onDraft={setDraft} />
       ) : (
-        <CollectionEditor key={`${type} ${refreshes}`} {...editor} collection={COLLECTIONS[type]!} />
+        <CollectionEditor key={`${type} ${refreshes}`} {...editor} type={type} />
       )}
       {exists && type === "stream" && <ConsumerGroups store={store} name={key} version={explanation} />}
       <Explained explanation={explanation} />

@@ -9,6 +9,7 @@
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { Collection } from "../collection.ts";
+import type { EventName } from "../events.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Spans } from "../tree/spans.ts";
 import type { Tree } from "../tree/tree.ts";
@@ -161,7 +162,7 @@ export class Stream {
     return number;
   }
 
-  save(event: string): void {
+  save(event: EventName): void {
     const state = new Uint8Array(STATE_BYTES);
     state.set(this.lastId);
     state.set(this.maxDeletedId, ID_BYTES);

@@ -1,4 +1,5 @@
 import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
+import type { EventName } from "../../data/events.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Resumable } from "../command.ts";
@@ -99,7 +100,7 @@ interface Restoration {
   readonly expiry: "at" | "after";
   /** 0: the key does not expire. */
   readonly expiryMs: number;
-  readonly event: string;
+  readonly event: EventName;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The commands on the deadlines of hash fields. */
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
+import type { EventName } from "../../data/events.ts";
 import { createHash, type Hash, openHash, validateExpiringField } from "../../data/hash.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Arguments } from "../arguments.ts";
@@ -255,6 +256,6 @@ function changeDeadline({ nowMs }: Transaction, hash: Hash, field: Uint8Array, d
   return true;
 }
 
-function eventOf({ nowMs }: Transaction, deadline: number): string {
+function eventOf({ nowMs }: Transaction, deadline: number): EventName {
   return deadline === 0 ? "hpersist" : deadline <= nowMs ? "hdel" : "hexpire";
 }

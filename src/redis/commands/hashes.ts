@@ -1,3 +1,4 @@
+import type { EventName } from "../../data/events.ts";
 import { createHash, type Hash, openHash } from "../../data/hash.ts";
 import { formatInt64, isInt64, parseInt64 } from "../../data/integer.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -194,7 +195,7 @@ function openOrCreate(transaction: Transaction, key: Uint8Array): Hash {
 }
 
 /** Sets one field and saves the hash. Unlike HSET, this keeps the field's deadline. */
-function setField(hash: Hash, field: Uint8Array, value: Uint8Array, event: string): void {
+function setField(hash: Hash, field: Uint8Array, value: Uint8Array, event: EventName): void {
   hash.set(field, value, true);
   hash.save(event);
 }

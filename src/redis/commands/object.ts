@@ -1,4 +1,6 @@
 /** TYPE and OBJECT. */
+
+import { KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { FieldMap } from "../../data/field-map.ts";
@@ -28,7 +30,7 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
     syntax: "key",
     execute: (transaction, args, reply) => {
       const entry = transaction.get(args[1]!);
-      reply.simple(entry === undefined ? "none" : typeOf(entry));
+      reply.simple(entry === undefined ? "none" : KEY_TYPE_ROWS[typeOf(entry)].redisName);
     },
     translate: (args) => ({
       request: { kind: "exists", key: args[1]!, consistency: "linearizable" },
@@ -64,16 +66,17 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
 
 function encodingOf(entry: KeyEntry, transaction: Transaction, key: Uint8Array): string {
   const type = typeOf(entry);
-  if (type === "stream") return type;
   if (type === "string") {
     if (parseInt64(entry.value) !== undefined) return "int";
-    return entry.value.length <= EMBEDDED_STRING_BYTES_MAX ? "embstr" : "raw";
+    if (entry.value.length <= EMBEDDED_STRING_BYTES_MAX) return "embstr";
+  } else if (type === "list" || type === "zset") {
+    if (Collection.open(transaction, key, type)!.tree.root.height === 0) return "listpack";
+  } else if (type === "set" || type === "hash") {
+    const collection = Collection.open(transaction, key, type)!;
+    if (isIntegerSet(collection)) return "intset";
+    if (new FieldMap(collection).isCompact) return "listpack";
   }
-  const collection = Collection.open(transaction, key, type)!;
-  if (type === "list" || type === "zset")
-    return collection.tree.root.height === 0 ? "listpack" : type === "list" ? "quicklist" : "skiplist";
-  if (isIntegerSet(collection)) return "intset";
-  return new FieldMap(collection).isCompact ? "listpack" : "hashtable";
+  return KEY_TYPE_ROWS[type].encoding;
 }
 
 function isShared({ isCollection, value }: KeyEntry): boolean {

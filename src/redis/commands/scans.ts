@@ -1,5 +1,6 @@
 /** Commands on ranges of keys. */
 import type { KeyRange } from "../../../protocol/key-after.ts";
+import { type KeyType, keyTypeNamed } from "../../../protocol/key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { parseInt64 } from "../../data/integer.ts";
@@ -108,14 +109,14 @@ function scan(args: Arguments, scope: Scope): Translation {
   if (position === undefined) throw new CommandError("ERR invalid cursor");
   let limit = SCAN_COUNT;
   let pattern: Uint8Array | undefined;
-  let wanted: string | undefined;
+  let wanted: KeyType | "none" | undefined;
   for (let i = 2; i < args.length; i += 2) {
     const option = optionName(args[i]!);
     const value = args[i + 1];
     if (option === "NOVALUES") throw new CommandError(NOVALUES_NEEDS_HSCAN);
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (option === "MATCH") pattern = value;
-    else if (option === "TYPE") wanted = optionName(value).toLowerCase();
+    else if (option === "TYPE") wanted = keyTypeNamed(optionName(value)) ?? "none";
     else if (option === "COUNT" && integer(value) >= 1) limit = Math.min(integer(value), SCAN_ENTRIES_MAX);
     else throw new CommandError(SYNTAX_ERROR);
   }

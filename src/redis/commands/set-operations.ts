@@ -53,7 +53,11 @@ function bySize(collect: SetOperation, merge: ScoredOperation): SetOperation {
   };
 }
 
-function operation(name: string, combine: SetOperation, result: string): CollectionRow[] {
+function operation(
+  name: "sinter" | "sunion" | "sdiff",
+  combine: SetOperation,
+  result: string,
+): CollectionRow[] {
   return [
     {
       name,

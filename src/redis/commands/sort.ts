@@ -192,7 +192,9 @@ function openSource(transaction: Transaction, key: Uint8Array): Source | undefin
       const range: Source["range"] = (from, to, isReverse) => set.range(size + from, size + to, isReverse);
       return { isSet: false, size, range, elementAt: set.fieldOf.bind(set) };
     }
-    default:
+    case "string":
+    case "hash":
+    case "stream":
       throw wrongType();
   }
 }

@@ -64,7 +64,7 @@ export const SORTED_SET_OPERATION_COMMANDS = collectionCommands("sorted-set", "s
 ]);
 
 function operation(
-  name: string,
+  name: "zinter" | "zunion" | "zdiff",
   combine: ScoredOperation,
   isWeighted: boolean,
   result: string,

@@ -120,7 +120,7 @@ function counting(name: string, kind: RangeKind, summary: string, syntax: string
 }
 
 function removal(kind: RangeKind, summary: string, syntax: string): CollectionRow {
-  const name = `zremrangeby${kind}`;
+  const name = `zremrangeby${kind}` as const;
   return {
     name,
     arity: 4,

@@ -3,6 +3,7 @@
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
+import type { EventName } from "../../data/events.ts";
 import { FieldMap } from "../../data/field-map.ts";
 import { createHash, Hash } from "../../data/hash.ts";
 import { createList, pushElement } from "../../data/list.ts";
@@ -24,7 +25,7 @@ const LOADED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A value that was checked, but not written yet. */
 export interface NewValue {
-  save(event: string): void;
+  save(event: EventName): void;
 }
 
 /**

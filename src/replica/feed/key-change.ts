@@ -1,33 +1,17 @@
 /** Translates the mutations of a record into the changes that watchers see. */
 import type { KeyChange } from "../../../protocol/client/feed-messages.ts";
-import { KEY_TYPES, type KeyType } from "../../../protocol/key-types.ts";
+import type { KeyType } from "../../../protocol/key-types.ts";
 import type { KeyMutation, Mutation } from "../../../protocol/log/mutations.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
+import { eventRowOf } from "../../data/events.ts";
+import { EXPIRED } from "../../data/key-events.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import type { ReadTime } from "../read/read-transaction.ts";
 
 /** Deadlines are log times, but watchers get times of the wall clock. */
 export type CurrentTime = Pick<ReadTime, "clockMs" | "wallMs">;
-
-const EXPIRED = "expired";
-/**
- * All events that a splice can have, by the type of its key. The log does not store the type with a splice.
- * `test/generated/watch-types.test.ts` compares this table with the keys that each command edits. Never
- * remove an event, because older logs may contain it.
- */
-const SPLICE_EVENTS: Readonly<Record<KeyType, readonly string[]>> = {
-  string: ["append", "setrange", "setbit", "pfadd"],
-  hash: ["hset", "hdel", "hincrby", "hincrbyfloat", "hexpire", "hpersist", "hexpired"],
-  list: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim"],
-  set: ["sadd", "srem", "spop"],
-  zset: "zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex".split(" "),
-  // Redis has no event for changes of pending entries, such as XACK makes.
-  stream: [NO_EVENT, "xadd", "xdel", "xtrim", "xsetid"].concat(
-    ["create", "destroy", "setid", "createconsumer", "delconsumer"].map((action) => `xgroup-${action}`),
-  ),
-};
 
 /**
  * Returns the change for `mutations[at]`, which must have a key. Returns `undefined` if the mutation changes
@@ -75,7 +59,8 @@ function splices(mutation: Mutation | undefined, key: Uint8Array): boolean {
   return mutation?.kind === "splice" && equalBytes(mutation.key, key);
 }
 
-/** Returns `undefined` for an unknown event. */
+/** The log does not store the type with a splice. Returns `undefined` for an unknown event. */
 function typeOfSplice(event: string): KeyType | undefined {
-  return KEY_TYPES.find((type) => SPLICE_EVENTS[type].includes(event));
+  const type = eventRowOf(event)?.type;
+  return type === "any" ? undefined : type;
 }

@@ -56,7 +56,7 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
       if (choice >= 8) hash.setDeadline(utf8(field), at);
       fields.set(field, [value, at]);
     }
-    hash.save("changed");
+    hash.save("hset");
     if (fields.size === 0) model.delete(name);
     else model.set(name, { fields, deadline: old?.deadline ?? 0 });
   } else if (old === undefined) expect(transaction.get(key)).toBeUndefined();

@@ -32,7 +32,7 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
     }
     // A command may fail between its edits and `save`.
     if (random.below(10) === 0) return;
-    list.save("changed");
+    list.save("lset");
     if (elements.length === 0) model.delete(name);
     else model.set(name, { value: elements, deadline: old?.deadline ?? 0 });
   } else if (choice < 28) {
@@ -291,7 +291,7 @@ test("removals from many pages are logged as edits, not as whole pages", () => {
     run((transaction) => {
       const hash = openHash(transaction, KEY) ?? createHash(transaction, KEY);
       edit(hash);
-      hash.save("changed");
+      hash.save("hset");
     });
   change((hash) => fields.map((field) => hash.set(field, KEY)));
   apply();

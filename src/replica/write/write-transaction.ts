@@ -15,8 +15,10 @@ import {
   TransactionAborted,
   transactionTooLarge,
 } from "../../data/errors.ts";
+import type { EventName } from "../../data/events.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
+import { EXPIRED } from "../../data/key-events.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -54,7 +56,6 @@ export const FULL_EDITED_BYTES = 16 * 1024 * 1024;
  * pages without yielding to the event loop.
  */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
-const EXPIRED = "expired";
 const DELETED = "del";
 const ANY_ID = -1;
 /** The earliest possible deadline. Commands give a key this deadline in order to delete it. */
@@ -268,11 +269,11 @@ export class WriteTransaction implements Transaction {
     return this.#overlay.scan(this.scope.useShard(shard), this.keyspace, range, this.nowMs);
   }
 
-  put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
+  put(key: Uint8Array, value: Uint8Array, deadline: number, event: EventName): void {
     this.#put(key, value, deadline, event, false);
   }
 
-  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void {
+  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: EventName): void {
     this.#put(key, metadata, deadline, event, true);
   }
 
@@ -298,7 +299,7 @@ export class WriteTransaction implements Transaction {
     value: Uint8Array,
     deadline: number,
     indexedDeadline: number,
-    event: string,
+    event: EventName,
   ): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
@@ -315,7 +316,7 @@ export class WriteTransaction implements Transaction {
     });
   }
 
-  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void {
+  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: EventName): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
     this.#countEdited(editedBytes);
@@ -326,7 +327,7 @@ export class WriteTransaction implements Transaction {
     }
   }
 
-  splice(key: Uint8Array, offset: number, length: number, value: Uint8Array, event: string): void {
+  splice(key: Uint8Array, offset: number, length: number, value: Uint8Array, event: EventName): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
     const entry = this.get(key);
@@ -343,14 +344,14 @@ export class WriteTransaction implements Transaction {
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
   }
 
-  setDeadline(key: Uint8Array, deadline: number, event: string): void {
+  setDeadline(key: Uint8Array, deadline: number, event: EventName): void {
     const entry = this.get(key);
     if (entry === undefined) return;
     this.#countEdit(entry, entry.value.length);
     this.#setDeadline(this.scope.useKey(key), key, entry, deadline, event);
   }
 
-  delete(key: Uint8Array, event: string, keepsPages = false): void {
+  delete(key: Uint8Array, event: EventName, keepsPages = false): void {
     const shard = this.scope.useKey(key);
     const indexedDeadline = this.#release(shard, key, keepsPages ? ANY_ID : 0, event);
     this.add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
@@ -451,7 +452,7 @@ export class WriteTransaction implements Transaction {
     return true;
   }
 
-  notify(key: Uint8Array, event: string): void {
+  notify(key: Uint8Array, event: EventName): void {
     this.add({ kind: "notify", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
   }
 
@@ -525,7 +526,7 @@ export class WriteTransaction implements Transaction {
     this.#replyBytes = 0;
   }
 
-  #put(key: Uint8Array, value: Uint8Array, deadline: number, event: string, isCollection: boolean): void {
+  #put(key: Uint8Array, value: Uint8Array, deadline: number, event: EventName, isCollection: boolean): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
     validateLength(value.length);
@@ -533,7 +534,7 @@ export class WriteTransaction implements Transaction {
     this.add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection, indexedDeadline });
   }
 
-  #setDeadline(shard: ShardId, key: Uint8Array, entry: KeyEntry, deadline: number, event: string): void {
+  #setDeadline(shard: ShardId, key: Uint8Array, entry: KeyEntry, deadline: number, event: EventName): void {
     const indexedDeadline = indexedDeadlineOf(entry);
     this.add({ kind: "setDeadline", shard, keyspace: this.keyspace, key, event, deadline, indexedDeadline });
   }
@@ -545,7 +546,7 @@ export class WriteTransaction implements Transaction {
    *
    * Returns the key's deadline in the expiry index, or 0 if the key is not in the index.
    */
-  #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
+  #release(shard: ShardId, key: Uint8Array, keptId: number, event: EventName): number {
     const { keyspace } = this;
     // If the shard keeps a count of its keys, applying this write will read the old value to update the
     // count. A disk read during apply would delay the whole group. So load the value now, when only this

@@ -1,5 +1,6 @@
 /** Reads a collection: at once with DUMP, or in pages if it is large. */
-import type { KeyValue } from "../../../protocol/messages.ts";
+
+import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";
@@ -10,11 +11,10 @@ import { type Collection, Refusal, type Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
 import { type CommandSender, pageLength } from "../stream-entries.ts";
-import { LENGTH_COMMANDS, unpack } from "../values.ts";
+import { unpack } from "../values.ts";
 import { isReply, NO_STREAM, streamParts, withActiveTimes } from "./read-stream.ts";
 import { SeenMembers } from "./seen-members.ts";
 
-type CollectionType = NonNullable<KeyValue["type"]>;
 type Page = Collection & { readonly elements: readonly unknown[] };
 type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
 
@@ -80,7 +80,7 @@ export async function* pagesOf(
   };
   const exists = async (): Promise<boolean> => (await run<number>("EXISTS", key)) === 1;
   try {
-    const length = await run<number>(LENGTH_COMMANDS[type], key);
+    const length = await run<number>(KEY_TYPE_ROWS[type].lengthCommand, key);
     const count = pageLength(bytes, length);
     if (type === "stream") yield* streamParts(job, client, key, count);
     else {
@@ -91,7 +91,7 @@ export async function* pagesOf(
         isEmpty &&= page.elements.length === 0;
         yield page;
       }
-      if (isEmpty) throw new Vanished();
+      if (isEmpty && !KEY_TYPE_ROWS[type].survivesEmpty) throw new Vanished();
     }
   } catch (error) {
     if (isReply(error, "WRONGTYPE")) throw new Refusal("the key changed its type while it was read");

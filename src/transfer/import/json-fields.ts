@@ -1,3 +1,4 @@
+import type { KeyType } from "../../../protocol/key-types.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { Refusal } from "../items.ts";
@@ -54,27 +55,27 @@ export class JsonFields {
   }
 
   /** The `exactValue` of a field that holds a value of this Redis type. */
-  exact(name: string, type: string): unknown {
+  exact(name: string, type: KeyType): unknown {
     if (!this.has(name)) return undefined;
     const long = this.#longText(name);
     if (long !== undefined) return exactValue(checkedValue(long), 0);
     const written = this.#nameOf(name);
     const parsed = this.#record[written];
-    if (isExact(parsed, DEPTHS[type]!, type)) return parsed;
+    if (isExact(parsed, DEPTHS[type], type)) return parsed;
     const [, json] = membersOf(this.#json)
       .map(fieldOf)
       .findLast(([other]) => other === written)!;
-    return exactValue(json, DEPTHS[type]!);
+    return exactValue(json, DEPTHS[type]);
   }
 
   /**
    * Like `exact` for a collection. A long one comes in several parts, because its elements need far more
    * memory than its text.
    */
-  *exactParts(name: string, type: string): Generator<unknown, void> {
+  *exactParts(name: string, type: KeyType): Generator<unknown, void> {
     const long = this.#longText(name);
     if (long === undefined) return yield this.exact(name, type);
-    const depth = DEPTHS[type]!;
+    const depth = DEPTHS[type];
     refuseOversized(long, depth);
     for (const slice of slicesOf(long)) {
       const parsed = parse(slice);

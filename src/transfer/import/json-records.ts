@@ -3,6 +3,7 @@
  * true`.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { type CollectionType, KEY_TYPE_ROWS, type KeyType } from "../../../protocol/key-types.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
@@ -125,7 +126,9 @@ export class RecordReader {
           ? { type, bytes: bytesOf(content) }
           : collectionOf(type, content, own("stream"), this.#keeps);
     const isEmpty =
-      "elements" in value && type !== "stream" && (value.elements as readonly unknown[]).length === 0;
+      "elements" in value &&
+      !KEY_TYPE_ROWS[type].survivesEmpty &&
+      (value.elements as readonly unknown[]).length === 0;
     if (isEmpty && this.#rules.omittedNulls > omittedNulls) return undefined;
     const item: KeyItem = {
       kind: "key",
@@ -143,7 +146,7 @@ export class RecordReader {
     return item;
   }
 
-  async *#parts(first: JsonFields, type: string): AsyncGenerator<Collection, void> {
+  async *#parts(first: JsonFields, type: CollectionType): AsyncGenerator<Collection, void> {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
       for (const content of fields.exactParts("value", type)) {
@@ -196,11 +199,11 @@ export class RecordReader {
   }
 }
 
-function typeOf(fields: JsonFields): string {
+function typeOf(fields: JsonFields): KeyType {
   const type = fields.get("type");
   const name = typeof type === "string" ? plainName(type) : "";
   return Object.hasOwn(DEPTHS, name)
-    ? name
+    ? (name as KeyType)
     : unexpected(`one of the types ${Object.keys(DEPTHS).join(", ")}`, type);
 }
 

@@ -1,4 +1,6 @@
 /** Converts the values of JSON records. The functions throw `Refusal`. */
+
+import type { CollectionType, KeyType } from "../../../protocol/key-types.ts";
 import { MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { bytesFromJson } from "../../lib/json-bytes.ts";
@@ -10,7 +12,7 @@ import { type Collection, Refusal } from "../items.ts";
 import { compact, fieldOf, membersOf } from "./json-text.ts";
 
 /** By type, the levels of arrays or objects above the strings of a value. */
-export const DEPTHS: Readonly<Record<string, number>> = {
+export const DEPTHS: Readonly<Record<KeyType, number>> = {
   string: 0,
   list: 1,
   set: 1,
@@ -24,7 +26,7 @@ type Keeps = (value: unknown) => boolean;
 export const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
 
 /** Whether a parsed value is the same as its `exactValue`, which is slower. */
-export function isExact(value: unknown, depth: number, type = ""): boolean {
+export function isExact(value: unknown, depth: number, type?: KeyType): boolean {
   if (typeof value === "string") return true;
   if (depth <= 0)
     return typeof (value as Fields | null)?.base64 === "string" && Object.keys(value!).length === 1;
@@ -57,22 +59,34 @@ export function bytesOf(value: unknown): Uint8Array {
  * `stream`: the counters and groups of a stream, if the record has them. `keeps` selects the elements, and
  * the fields by their values.
  */
-export function collectionOf(type: string, value: unknown, stream: unknown, keeps: Keeps): Collection {
-  if (type === "list" || type === "set") return { type, elements: arrayOf(value).filter(keeps).map(bytesOf) };
-  if (type === "hash") {
-    const elements = arrayOf(value)
-      .filter((field) => !Array.isArray(field) || keeps(field[1]))
-      .map(hashFieldOf);
-    return { type, elements, hasDeadlines: elements.some((field) => field.length === 3) };
+export function collectionOf(
+  type: CollectionType,
+  value: unknown,
+  stream: unknown,
+  keeps: Keeps,
+): Collection {
+  const items = arrayOf(value);
+  switch (type) {
+    case "list":
+    case "set":
+      return { type, elements: items.filter(keeps).map(bytesOf) };
+    case "hash": {
+      const elements = items.filter((field) => !Array.isArray(field) || keeps(field[1])).map(hashFieldOf);
+      return { type, elements, hasDeadlines: elements.some((field) => field.length === 3) };
+    }
+    case "zset": {
+      const pairs = items.map(pairOf).filter(([member]) => keeps(member));
+      return {
+        type,
+        elements: pairs.map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
+      };
+    }
+    case "stream":
+      return streamOf(items.map(pairOf), stream, keeps);
   }
-  const pairs = arrayOf(value).map(pairOf);
-  if (type === "zset")
-    return {
-      type,
-      elements: pairs
-        .filter(([member]) => keeps(member))
-        .map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
-    };
+}
+
+function streamOf(pairs: readonly unknown[][], stream: unknown, keeps: Keeps): Collection {
   const elements = pairs.flatMap(([id, fields]) => entryOf(id, fields, keeps) ?? []);
   const state: RdbStreamState =
     stream === undefined

@@ -1,3 +1,4 @@
+import { KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { errorCodeOf } from "../../../protocol/resp/single-command.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
@@ -10,7 +11,7 @@ import type { RdbEntry, RdbField } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
-import { type Chunk, LENGTH_COMMANDS, scoreText } from "../values.ts";
+import { additionOf, type Chunk } from "../values.ts";
 
 type RedisCommand = readonly CommandArgument[];
 
@@ -50,8 +51,9 @@ export class StagingKey {
 
   async append(chunk: Chunk): Promise<void> {
     const { key, length: before } = this;
-    const isOrdered = chunk.type === "list" || chunk.type === "stream";
-    const measure = (): Promise<number> => this.#client.command<number>([LENGTH_COMMANDS[chunk.type], key]);
+    const isOrdered = chunk.type === "stream" || !additionOf(chunk).isRepeatable;
+    const { lengthCommand } = KEY_TYPE_ROWS[chunk.type];
+    const measure = (): Promise<number> => this.#client.command<number>([lengthCommand, key]);
     const isIntact = await retrying(this.#job, async (isRepeated) => {
       const done = isRepeated && isOrdered ? (await measure()) - before : 0;
       const [added] = await settled<unknown>([
@@ -117,26 +119,13 @@ export class StagingKey {
    * number of new members.
    */
   #add(chunk: Chunk, from: number): Promise<unknown> | undefined {
-    const send = (name: string, args: RedisCommand): Promise<unknown> =>
-      this.#client.commandBytes([name, this.key, ...args]);
-    switch (chunk.type) {
-      case "list":
-        return from > 0 ? undefined : send("RPUSH", chunk.elements);
-      case "set":
-        return send("SADD", chunk.elements);
-      case "hash":
-        return send(
-          "HSET",
-          chunk.elements.flatMap((field) => [field[0], field[1]]),
-        );
-      case "zset":
-        return send(
-          "ZADD",
-          chunk.elements.flatMap(({ member, score }) => [scoreText(score), member]),
-        );
-      case "stream":
-        return this.#addEntries(chunk.elements.slice(from));
-    }
+    if (chunk.type === "stream") return this.#addEntries(chunk.elements.slice(from));
+    // One command adds the whole chunk, so an earlier attempt has added either all elements or none.
+    if (from > 0) return undefined;
+    const { command, items } = additionOf(chunk);
+    const args: CommandArgument[] = [command, this.key];
+    for (const words of items) args.push(...words);
+    return this.#client.commandBytes(args);
   }
 
   async #setDeadlines(fields: readonly RdbField[]): Promise<void> {

@@ -7,13 +7,8 @@ import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { type KeyspaceId, shardId } from "../../../../protocol/ids.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
-import {
-  FLUSH_EVENT,
-  type GroupProgress,
-  type KeyEvent,
-  type KeyObserver,
-} from "../../../data/key-events.ts";
-import { NO_EVENT } from "../../../data/transaction.ts";
+import { type EventName, eventRowOf } from "../../../data/events.ts";
+import type { GroupProgress, KeyEvent, KeyObserver } from "../../../data/key-events.ts";
 import type { Clock } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { OtherFeeds } from "../cluster/node-feeds.ts";
@@ -101,7 +96,7 @@ export class EventSource implements KeyObserver {
     for (const event of events) last.events.push(event);
   }
 
-  happened(keyspace: KeyspaceId | undefined, key: Uint8Array, name: string): void {
+  happened(keyspace: KeyspaceId | undefined, key: Uint8Array, name: EventName): void {
     const event = { shard: shardId(0), keyspace, key: new Uint8Array(key), name, revision: 0, isOwn: true };
     this.applied(ANY_SHARD, 0, 0, [event]);
   }
@@ -116,7 +111,7 @@ export class EventSource implements KeyObserver {
     return segments
       .flatMap(({ events }) => events)
       .filter((event) => event.isOwn && isWanted(wish, event))
-      .filter(({ name }) => name !== NO_EVENT && name !== FLUSH_EVENT)
+      .filter(({ name }) => eventRowOf(name)?.class !== undefined)
       .map((event) => ({ ...event, database: this.databaseOf(event.keyspace) ?? "" }));
   }
 

@@ -3,14 +3,12 @@
  * nothing, so they are on by default.
  */
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
-import { FLUSH_EVENT } from "../../../data/key-events.ts";
-import { NO_EVENT } from "../../../data/transaction.ts";
+import { selects } from "../../../data/events.ts";
 import { concatBytes, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Access } from "../../../net/access.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
-import { selects } from "./event-classes.ts";
 import type { LocalReader } from "./event-source.ts";
 import { KeyFeed, type KeyFeedServer } from "./key-feed.ts";
 import type { NamedEvent, Wish } from "./segments.ts";
@@ -100,7 +98,7 @@ export class KeyNotifications {
     const { access, settings, subscriptions } = this.#server;
     const letters = settings.keyEvents;
     for (const { database, key, name } of events) {
-      if (name === NO_EVENT || name === FLUSH_EVENT || !selects(letters, name)) continue;
+      if (!selects(letters, name)) continue;
       const mayReceive: ReceiverFilter = ({ identity }) =>
         mayUseKeyspace(access, identity.user, database === "0" ? DEFAULT_KEYSPACE : database);
       const [number, event] = [utf8(database), utf8(name)];

@@ -10,6 +10,7 @@
  * again, because the client knows that the key is missing.
  */
 import type { WrittenRecord } from "../../../../protocol/client/call-codec.ts";
+import { eventRowOf } from "../../../data/events.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import type { NamedEvent } from "../pubsub/segments.ts";
@@ -118,7 +119,7 @@ export class OwnWrites {
 
   #isOwn(held: HeldChange): boolean {
     const { key, change } = held;
-    if (["expired", "hexpired", "evicted"].includes(change.name)) return false;
+    if (eventRowOf(change.name)?.isAutomatic) return false;
     const record = `${change.shard} ${change.revision}`;
     const order = this.#records.get(record) ?? this.#olderRecords.get(record);
     if (order === undefined) return this.#isPredicted(held);

@@ -1,4 +1,6 @@
 /** Copies a key within the target, in pieces if it is too large for one command. */
+
+import { keyTypeNamed } from "../../../../protocol/key-types.ts";
 import type { RdbEntry, RdbStream } from "../../../redis/rdb/value.ts";
 import { pagesOf } from "../../export/read-collection.ts";
 import { type Collection, Refusal } from "../../items.ts";
@@ -29,7 +31,8 @@ export async function* piecesOfCopy(
   const payload = await reader.commandBytes<Uint8Array | null>(["DUMP", key]).catch(ignoreRefusal);
   if (payload === null) throw new Refusal("the key is missing from the copy");
   if (payload !== undefined) return yield [restoring(to, payload, deadlineMs)];
-  const type = await reader.commandBytes<Collection["type"]>(["TYPE", key]);
+  const type = keyTypeNamed(await reader.commandBytes<string>(["TYPE", key]));
+  if (type === undefined || type === "string") throw new Refusal("the key cannot be read from the copy");
   const bytes = await reader.commandBytes<number>(["MEMORY", "USAGE", key]);
   for (const scale of SCALES) {
     try {

@@ -10,7 +10,7 @@ import type {
   RdbStreamState,
   RdbValue,
 } from "../../../redis/rdb/value.ts";
-import { scoreText, unpack } from "../../values.ts";
+import { additionOf, unpack } from "../../values.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 
 const PIECE_ITEMS = 2000;
@@ -25,28 +25,18 @@ export function* commandsOfValue(
   deadlineMs: number | undefined,
 ): Generator<Words, void> {
   const value = open();
-  switch (value.type) {
-    case "string":
-      yield wordsOf("SET", key, value.bytes, ...(deadlineMs === undefined ? [] : ["PXAT", deadlineMs]));
-      return;
-    case "list":
-    case "set":
-      yield* inPieces(wordsOf(value.type === "list" ? "RPUSH" : "SADD", key), value.elements, (element) => [
-        element,
-      ]);
-      break;
-    case "hash":
-      yield* inPieces(wordsOf("HSET", key), value.elements, ([field, bytes]) => [field, bytes]);
-      for (const [field, , atMs] of value.hasDeadlines ? (open() as RdbHash).elements : [])
-        if (atMs !== undefined) yield wordsOf("HPEXPIREAT", key, atMs, "FIELDS", 1, field);
-      break;
-    case "zset":
-      yield* inPieces(wordsOf("ZADD", key), value.elements, ({ member, score }) =>
-        wordsOf(scoreText(score), member),
-      );
-      break;
-    case "stream":
-      yield* commandsOfStream(key, open as () => RdbStream);
+  if (value.type === "string") {
+    yield wordsOf("SET", key, value.bytes, ...(deadlineMs === undefined ? [] : ["PXAT", deadlineMs]));
+    return;
+  }
+  if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream);
+  else {
+    const { command, items } = additionOf(value);
+    yield* inPieces(wordsOf(command, key), items, (words) => words);
+  }
+  if (value.type === "hash" && value.hasDeadlines) {
+    for (const [field, , atMs] of (open() as RdbHash).elements)
+      if (atMs !== undefined) yield wordsOf("HPEXPIREAT", key, atMs, "FIELDS", 1, field);
   }
   if (deadlineMs !== undefined) yield wordsOf("PEXPIREAT", key, deadlineMs);
 }
