@@ -6,10 +6,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { redisCommandsPage } from "./reference/redis-commands.ts";
+import { settingsPage } from "./reference/settings.ts";
 
 /** The generator of each page, by the page's file name. A generator returns Markdown. */
 const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
   "redis-commands.md": redisCommandsPage,
+  "settings.md": settingsPage,
 };
 
 export const DIRECTORY = join(import.meta.dir, "../docs/reference");

@@ -132,9 +132,9 @@ async function build(
     import("../env/system-random.ts"),
   ]);
   const machine = systemLimits();
-  const fault = faultOfMachine(machine);
+  const fault = faultOfMachine(machine, config);
   if (fault !== undefined) throw new StartError(fault);
-  const sizes = machineSizes(machine);
+  const sizes = machineSizes(machine, config);
   guardMemory(machine.memoryBytes);
   const certificates =
     config.tls === undefined ? undefined : new CertificateFiles(config.tls, config.requireTls === true, log);

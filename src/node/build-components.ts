@@ -63,7 +63,8 @@ export async function buildComponents(
 
   const disk = new DiskReads(env.clock, env.log);
   const seals = new SealTracker();
-  const engineOptions = { ...ENGINE_LIMITS, ...services.options.engine, onFatal };
+  const { compression } = services.settings;
+  const engineOptions = { ...ENGINE_LIMITS, compression, ...services.options.engine, onFatal };
   const engine = await openLsm({ ...env, disk }, `${dataDirectory}/engine`, engineOptions, seals);
   const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
   const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);

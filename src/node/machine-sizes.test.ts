@@ -47,3 +47,18 @@ test("a limit that is too low for a node is refused with what to do", () => {
     "this process may open only 64 files and connections, and a node needs at least 160; raise the limit with `ulimit -n`",
   );
 });
+
+test("the block cache has the size of its setting, or else a sixteenth of the memory and at most 512 MiB", () => {
+  const cacheMib = (memoryBytes: number, blockCacheMib?: number): number =>
+    machineSizes({ openFilesMax: 1024, memoryBytes }, { blockCacheMib }).engine.blockCacheBytes / MIB;
+  expect([cacheMib(2 * GIB), cacheMib(64 * GIB)]).toEqual([128, 512]);
+  expect([cacheMib(2 * GIB, 1), cacheMib(64 * GIB, 4096)]).toEqual([1, 4096]);
+});
+
+test("a block cache of more than a quarter of the memory is refused with the possible range", () => {
+  const machine = { openFilesMax: 1024, memoryBytes: 2 * GIB };
+  expect(faultOfMachine(machine, { blockCacheMib: 512 })).toBeUndefined();
+  expect(faultOfMachine(machine, { blockCacheMib: 513 })).toBe(
+    "--block-cache-mib must be a number from 1 to 512 here, found 513: the cache may take a quarter of the 2048 MiB of memory that this process may use",
+  );
+});

@@ -10,6 +10,7 @@ import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../replica/log/log-store.ts";
 import { DEFAULT_PAGE_CACHE_BYTES } from "../replica/state/apply-buffer.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
+import type { GivenSettings } from "../settings/plain-settings.ts";
 import { type LsmOptions, sizesFor } from "../storage/lsm-options.ts";
 
 const KIB = 1024;
@@ -26,6 +27,11 @@ const RESERVED_FILES = 80;
 const CONNECTION_BYTES = 64 * KIB;
 /** A queue must have room for a few requests of the largest size. */
 const QUEUE_BYTES_MIN = 32 * MIB;
+/**
+ * A node with leaderless keyspaces has two block caches. Together they must stay below the share of the
+ * memory at which the node collects garbage early (`env/memory-guard.ts`).
+ */
+const BLOCK_CACHE_SHARE_MAX = 1 / 4;
 
 export interface MachineSizes {
   readonly engine: Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes">;
@@ -43,7 +49,7 @@ export interface MachineSizes {
   readonly waiting: WaitingLimits;
 }
 
-export function machineSizes(machine: MachineLimits): MachineSizes {
+export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSettings = {}): MachineSizes {
   const { openFilesMax, memoryBytes } = machine;
   const engine = sizesFor(machine);
   const { connectionsMax, handshakesMax, refusalsMax, unfinishedBytesMax, nodeReadAheadBytesMax } =
@@ -56,7 +62,7 @@ export function machineSizes(machine: MachineLimits): MachineSizes {
   const queueBytes = Math.max(QUEUE_BYTES_MIN, Math.floor(memoryBytes / 8));
   const { waiting } = DEFAULT_LIMITS;
   return {
-    engine,
+    engine: blockCacheMib === undefined ? engine : { ...engine, blockCacheBytes: blockCacheMib * MIB },
     server: {
       connectionsMax: Math.min(connectionsMax, forClients, Math.floor(memoryBytes / CONNECTION_BYTES)),
       handshakesMax: handshakes,
@@ -91,7 +97,14 @@ export function describeSizes(
 }
 
 /** Why a node can't run within these limits, and what to do. `undefined`: it can. */
-export function faultOfMachine({ openFilesMax }: MachineLimits): string | undefined {
+export function faultOfMachine(
+  { openFilesMax, memoryBytes }: MachineLimits,
+  { blockCacheMib }: GivenSettings = {},
+): string | undefined {
+  const cacheMibMax = Math.floor((BLOCK_CACHE_SHARE_MAX * memoryBytes) / MIB);
+  if (blockCacheMib !== undefined && blockCacheMib > cacheMibMax) {
+    return `--block-cache-mib must be a number from 1 to ${cacheMibMax} here, found ${blockCacheMib}: the cache may take a quarter of the ${Math.floor(memoryBytes / MIB)} MiB of memory that this process may use`;
+  }
   if (openFilesMax >= OPEN_FILES_MIN) return undefined;
   return `this process may open only ${openFilesMax} files and connections, and a node needs at least ${OPEN_FILES_MIN}; raise the limit with \`ulimit -n\`, or with LimitNOFILE= in a systemd unit`;
 }

@@ -5,6 +5,8 @@
 import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 import { LOG_FORMATS, LOG_LEVELS } from "../env/env.ts";
 import { MOVE_LIMITS } from "../placement/plan.ts";
+import { LEVELS } from "../storage/manifest/manifest.ts";
+import type { Compression } from "../storage/table/table-format.ts";
 import {
   DEFAULT_REPLICAS,
   DEFAULT_SHARDS,
@@ -31,6 +33,11 @@ const WEEK_MS = 604_800_000;
 /** The log is kept in whole segments, and watchers need two of them. */
 const HISTORY_MIB_MIN = 128;
 const HISTORY_MIB_MAX = 16_384;
+/**
+ * The cache of hot values takes up to a quarter of the block cache in one array, which thus stays at 2 GiB.
+ */
+const BLOCK_CACHE_MIB_MAX = 8192;
+const COMPRESSIONS: readonly Compression[] = ["none", "zstd"];
 const SENTINEL_NAMES = "names of visible ASCII characters";
 
 /** An existing cluster keeps its own values. A node compares them only with the settings that are set. */
@@ -57,7 +64,7 @@ export const NEW_CLUSTER_SETTINGS = {
     }),
     help: "number of Raft groups of a new cluster; with auto, the groups split as nodes join",
     details: "If you give a number, the groups split only when you run `flotilla split`.",
-    defaultText: "auto, but one group per shard if you pass --shards or --redirect moved",
+    defaultText: "auto, but one group per shard if you pass --shards or set --redirect to moved",
     cost: "More groups let more nodes execute writes. However, fewer writes then share a log entry, and a transaction or script across groups is slower. Groups never merge.",
     rollingRestart:
       "No. A node refuses to start with another value. To get more groups in a running cluster, use `flotilla split`.",
@@ -144,6 +151,37 @@ export const REDIS_SETTINGS = {
 };
 
 export const STORAGE_SETTINGS = {
+  blockCacheMib: setting({
+    ...numberFrom(1, BLOCK_CACHE_MIB_MAX),
+    help: "memory in MiB in which this node caches data from its files, at most a quarter of the node's memory",
+    details:
+      "The node's memory is that of its machine, or the limit of its container or control group if that limit is lower. " +
+      "The node refuses to start with a larger cache, and its message names the largest possible value.\n\n" +
+      "All Raft groups of a node share one cache. If the cluster has leaderless keyspaces, they get a second cache of the same size. " +
+      "Raise the value if `flotilla info` shows a low hit rate of the cache while the node has spare memory.",
+    defaultText: "a sixteenth of the node's memory, at most 512 MiB",
+    cost: "A larger cache leaves less memory for requests and for the operating system's page cache. With a smaller cache, more reads go to the files, which is slower.",
+    rollingRestart: MAY_DIFFER,
+  }),
+  compression: setting({
+    ...syntax(
+      "method",
+      `${COMPRESSIONS.join(" or ")}, or a list of up to ${LEVELS} of these, separated by commas`,
+      readCompressions,
+    ),
+    help: "how this node compresses the data files that it writes: none, zstd, or a list with one method for each level of the storage engine",
+    details:
+      "Use `zstd` (Zstandard) if disk space is scarce, if the disk is slow, or if the data is much larger than the memory.\n\n" +
+      "A change applies only to new data files. Existing files keep their format until a compaction rewrites them, and files with data that never changes may keep it forever. " +
+      "A node reads both formats whatever the setting is, and so does every earlier release of Flotilla.\n\n" +
+      "The setting does not affect the Raft log, backups, the data that nodes send to each other, or what counts toward the size limit of a keyspace.\n\n" +
+      `A list begins with level 0, which holds the newest data, and its last method applies to all remaining levels. Level ${LEVELS - 1} holds most of the data. ` +
+      "For example, `none,zstd` leaves only the newest files uncompressed.",
+    default: ["none"],
+    cost: "Compression takes CPU time whenever the node writes a data file, and whenever a read misses the block cache. [Measurements](../internals/decisions/compression.md) show how much.",
+    rollingRestart:
+      "Yes. Nodes may have different values. A node without compression needs more disk space for the same shards, and `flotilla doctor` does not allow for that difference.",
+  }),
   historyMs: setting({
     ...numberFrom(1000, WEEK_MS, "ms"),
     help: "how long this node keeps past changes, so that watchers and continuous backups can resume; --history-mib can shorten this time",
@@ -213,6 +251,12 @@ export const PLAIN_KEYS = Object.keys(PLAIN_SETTINGS) as readonly (keyof Rows)[]
 export function withDefaults(given: GivenSettings): PlainSettings {
   const entries = PLAIN_KEYS.map((key) => [key, given[key] ?? PLAIN_SETTINGS[key].default]);
   return Object.fromEntries(entries) as PlainSettings;
+}
+
+function readCompressions(text: string): readonly Compression[] | undefined {
+  const names = text.toLowerCase().split(",");
+  const methods = names.flatMap((name) => COMPRESSIONS.filter((known) => known === name.trim()));
+  return methods.length === names.length && names.length <= LEVELS ? methods : undefined;
 }
 
 function parseSentinelNames(text: string): readonly string[] {

@@ -17,7 +17,7 @@ const ELECTIONS_PER_REQUEST = 4;
 
 /** The length of a lease follows from the tick and the election timeout, and nodes compare it. */
 const ONLY_WITHOUT_LEASES =
-  "Only without leases. If the cluster uses `--lease-drift-percent`, stop all nodes, and then start all of them with the new value. In both cases, give all nodes the same value.";
+  "Only without leases. Give all nodes the same value. If the cluster uses `--lease-drift-percent`, stop all nodes first, and then start all of them with the new value.";
 
 /** `faultOfTimings` checks the range, because a program can also pass timings without parsing them. */
 interface Timing extends Setting<number> {

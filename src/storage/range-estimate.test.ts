@@ -50,3 +50,16 @@ test("an estimate ignores neighbors of another size and deleted ranges, in a mem
   expect(engine.estimate(a, b).keys).toBe(1);
   await engine.close();
 });
+
+test("the estimated bytes of a compressed table are those of its data", async () => {
+  const fs = new MemoryFileSystem();
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };
+  const engine = await openLsm(env, "/store", { compression: "zstd" });
+  const batch = engine.newBatch();
+  for (let i = 0; i < 1000; i++) batch.put(utf8(`key:${i}`), new Uint8Array(1000));
+  engine.writeUnlogged(batch);
+  await engine.flush();
+  expect(engine.stats().tableBytes).toBeLessThan(100_000);
+  expect(engine.estimate(utf8("a"), utf8("z")).bytes).toBeWithin(1_000_000, 1_100_000);
+  await engine.close();
+});

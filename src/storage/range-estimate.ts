@@ -51,7 +51,8 @@ export function estimateTable({ meta, reader }: Table, gte: Uint8Array, lt: Uint
   const endsInside = endsBefore(meta, lt);
   if (endsInside && compareBytes(gte, meta.smallestKey) <= 0) {
     const keys = meta.entries - meta.overwritten - 2 * meta.tombstones;
-    return { keys, expiring: meta.expiring, bytes: meta.bytes };
+    // The file of a compressed table is shorter than its data.
+    return { keys, expiring: meta.expiring, bytes: Math.max(meta.bytes, reader.properties.rawBytes) };
   }
   const [start, end] = [reader.bytesBefore(gte), reader.bytesBefore(lt)];
   const share = xxh32(gte, meta.number) / 2 ** 32;

@@ -8,6 +8,7 @@ import { MOVE_LIMITS } from "../../placement/plan.ts";
 import { moveLimitsOf, type NodeConfig } from "../../settings/config.ts";
 import { withDefaults } from "../../settings/plain-settings.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../settings/timings.ts";
+import { LSM_DEFAULTS } from "../../storage/lsm-options.ts";
 import { parseNodeConfig } from "./node-arguments.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-arguments-"));
@@ -114,6 +115,13 @@ describe("flags", () => {
     expect(moveLimitsOf(withDefaults(slow))).toEqual({ ...MOVE_LIMITS, bytesPerSecond: 2 * 1024 * 1024 });
   });
 
+  test("--compression takes one method or a list by level, and has the engine's default", () => {
+    expect(withDefaults(configOf("--id", "n1")).compression).toEqual([LSM_DEFAULTS.compression].flat());
+    expect(configOf("--id", "n1", "--compression", "ZSTD").compression).toEqual(["zstd"]);
+    const path = file('id = "n1"\ncompression = ["none", "zstd"]');
+    expect(configOf("--config", path).compression).toEqual(["none", "zstd"]);
+  });
+
   test("a member takes its address from --peers", () => {
     expect(configOf("--id", "n2", "--peers", PEERS)).toMatchObject({ host: "b", port: 7002 });
   });
@@ -181,6 +189,16 @@ describe("flags", () => {
     ['--port must be a number from 1 to 65535, found "65536"', ["--id", "n1", "--port", "65536"]],
     ['--port must be a number from 1 to 65535, found "7e3"', ["--id", "n1", "--port", "7e3"]],
     ['--host must be a host name or an address, found "a b"', ["--id", "n1", "--host", "a b"]],
+    ...["0", "8193", "1gb"].map((size): [string, string[]] => [
+      `--block-cache-mib must be a number from 1 to 8192, found "${size}"`,
+      ["--id", "n1", "--block-cache-mib", size],
+    ]),
+    ...["lz4", "", "none,,zstd", "none,none,none,none,none,none,none,zstd"].map(
+      (methods): [string, string[]] => [
+        `--compression must be none or zstd, or a list of up to 7 of these, separated by commas, found "${methods}"`,
+        ["--id", "n1", "--compression", methods],
+      ],
+    ),
     ["--data must name a directory", ["--id", "n1", "--data", ""]],
     ['--shards must be a power of two from 1 to 1024, found "12"', ["--id", "n1", "--shards", "12"]],
     [
