@@ -1,5 +1,6 @@
 /** Redis commands and collections at the prompt, with a real node. */
 import { afterAll, expect, test } from "bun:test";
+import { commandGroups } from "../../../scripts/command-groups.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";
@@ -7,6 +8,7 @@ import { COMMANDS } from "../../server/redis/commands/command-table.ts";
 import { runOnce } from "../cli.ts";
 import type { Look } from "../look.ts";
 import { Repl, type ReplParts } from "../repl.ts";
+import GROUPS from "./command-groups.json";
 import { CONNECTION_COMMANDS, REDIS_COMMAND_NAMES } from "./command-names.ts";
 
 const { node, port } = (await startMemoryNodes(1))[0]!;
@@ -48,7 +50,8 @@ async function shell(...args: string[]): Promise<[code: number, output: string]>
   return [code, output];
 }
 
-test("the command line knows exactly the names of the command table", () => {
+test("the command line knows exactly the names of the command table; if not, run `bun run reference`", () => {
+  expect<object>(GROUPS).toEqual(commandGroups());
   expect([...REDIS_COMMAND_NAMES, ...CONNECTION_COMMANDS].sort()).toEqual(
     COMMANDS.map(({ name }) => name).sort(),
   );
