@@ -5,6 +5,8 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { errorsPage } from "./reference/errors.ts";
+import { metricsPage } from "./reference/metrics.ts";
 import { redisCommandsPage } from "./reference/redis-commands.ts";
 import { settingsPage } from "./reference/settings.ts";
 
@@ -12,6 +14,8 @@ import { settingsPage } from "./reference/settings.ts";
 const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
   "redis-commands.md": redisCommandsPage,
   "settings.md": settingsPage,
+  "metrics.md": metricsPage,
+  "errors.md": errorsPage,
 };
 
 export const DIRECTORY = join(import.meta.dir, "../docs/reference");

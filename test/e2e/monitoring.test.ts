@@ -113,6 +113,19 @@ describe("metrics", () => {
     expect(all(manual, /(?<=^### )Flotilla\w+/gm)).toEqual(all(rules, /(?<=alert: )\w+/g));
     expect(names).toEqual(expect.arrayContaining(all(rules.replaceAll("_bucket", ""), /flotilla_\w+/g)));
   });
+
+  test("the reference has a row for each metric of a scrape, with its type and labels", async () => {
+    const scraped = await monitor.scrape();
+    const rows = read("docs/reference/metrics.md").matchAll(/^\| `(flotilla_\w+)` \| (\w+) \| (.*?) \|/gm);
+    const listed = new Map(rows.map(([, name, type, labels]) => [name!, { type, labels }]));
+    const types = [...scraped.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name, type]) => [name, type]);
+    expect(types).toEqual([...listed].map(([name, { type }]) => [name, type]));
+    for (const [, series, labels] of scraped.matchAll(/^(\w+)(\S*) /gm)) {
+      const name = listed.has(series!) ? series! : series!.replace(/_(bucket|sum|count)$/, "");
+      const found = (labels!.match(/\w+(?==")/g) ?? []).filter((label) => label !== "le");
+      expect(listed.get(name)?.labels, series).toBe(found.map((label) => `\`${label}\``).join(", "));
+    }
+  });
 });
 
 describe("doctor", () => {

@@ -6,7 +6,7 @@ import { ElectionCounter } from "./raft-metrics.ts";
 test("histogram buckets are cumulative, include their bound, and take durations of any length", () => {
   const durations = new DurationHistogram();
   for (const microseconds of [0, 64, 65, 128, 2 ** 32 + 2]) durations.record(microseconds);
-  const { values } = histogram("x", "", [[{}, durations]]);
+  const values = histogram("x", "", () => durations).read({});
   expect(
     Object.fromEntries(values.map(({ labels, metricName, value }) => [labels.le ?? metricName, value])),
   ).toMatchObject({
@@ -21,7 +21,9 @@ test("histogram buckets are cumulative, include their bound, and take durations 
 
 test("unknown values are left out, and zero and false are not", () => {
   const values = [undefined, null, 0, false].map((reading) =>
-    gauge("x", "", reading).values.map(({ value }) => value),
+    gauge("x", "", () => reading)
+      .read({})
+      .map(({ value }) => value),
   );
   expect(values).toEqual([[], [], [0], [0]]);
 });

@@ -5,18 +5,34 @@
  */
 
 import Registry from "prom-client/lib/registry.js";
+import { onePerGroup } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
 import type { Components } from "../components.ts";
 import type { Services } from "../services.ts";
-import { clusterMetrics } from "./cluster-metrics.ts";
-import { keyspaceMetrics } from "./keyspace-metrics.ts";
-import { processMetrics } from "./process-metrics.ts";
-import { ElectionCounter, raftMetrics } from "./raft-metrics.ts";
-import { receiptMetrics } from "./receipt-metrics.ts";
-import { requestMetrics } from "./request-metrics.ts";
-import { storageMetrics } from "./storage-metrics.ts";
-import { transactionMetrics } from "./transaction-metrics.ts";
+import { CLUSTER_METRICS } from "./cluster-metrics.ts";
+import { DISK_METRICS } from "./disk-metrics.ts";
+import { ENGINE_METRICS } from "./engine-metrics.ts";
+import { KEYSPACE_METRICS } from "./keyspace-metrics.ts";
+import type { Metric } from "./metric.ts";
+import { PROCESS_METRICS } from "./process-metrics.ts";
+import { ElectionCounter, RAFT_METRICS, type RaftSources } from "./raft-metrics.ts";
+import { RECEIPT_METRICS } from "./receipt-metrics.ts";
+import { REQUEST_METRICS } from "./request-metrics.ts";
+import { TRANSACTION_METRICS } from "./transaction-metrics.ts";
+
+/** All metrics, by the heading under which the reference lists them. */
+export const METRICS: Readonly<Record<string, readonly Metric<RaftSources>[]>> = {
+  "The node": PROCESS_METRICS,
+  "Requests and connections": REQUEST_METRICS,
+  "The cluster": CLUSTER_METRICS,
+  Raft: RAFT_METRICS,
+  Keyspaces: KEYSPACE_METRICS,
+  "The disk": DISK_METRICS,
+  "The storage engine": ENGINE_METRICS,
+  "Transactions across groups": TRANSACTION_METRICS,
+  Redelivery: RECEIPT_METRICS,
+};
 
 export interface Scrape {
   readonly contentType: string;
@@ -40,17 +56,25 @@ export class Metrics {
     }
     const status = components.status(groups);
     const up = new Set([status, ...status.peers].map(({ id }) => id).filter(services.peerEvents.isUp));
-    const isUp = (node: NodeId): boolean => up.has(node);
+    const engines = [{ engine: "raft", stats: components.engine.stats() }];
+    const leaderless = components.leaderless.engineStats;
+    if (leaderless !== undefined) engines.push({ engine: "leaderless", stats: leaderless });
+    const sources: RaftSources = {
+      status,
+      services,
+      components,
+      peers: membership.nodes.map(({ id }) => id).filter((id) => id !== status.id),
+      isUp: (node: NodeId) => up.has(node),
+      engines,
+      groups: onePerGroup(status.shards),
+      elections: this.#elections,
+    };
     const registry = new Registry();
-    for (const read of [
-      () => storageMetrics(status, components),
-      () => [...processMetrics(status, services, components), ...requestMetrics(status, services)],
-      () => [...keyspaceMetrics(status), ...receiptMetrics(host, services.stats.returns)],
-      () => clusterMetrics(status, membership, isUp),
-      () => raftMetrics(status, membership, isUp, this.#elections),
-      () => transactionMetrics(status, components.coordinator.stats),
-    ]) {
-      for (const metric of read()) registry.registerMetric({ name: metric.name, get: () => metric });
+    for (const metrics of Object.values(METRICS)) {
+      for (const { name, help, type, read } of metrics) {
+        const values = read(sources);
+        registry.registerMetric({ name, get: () => ({ name, help, type, values }) });
+      }
       await nextTurn();
     }
     return { contentType: registry.contentType, text: await registry.metrics() };

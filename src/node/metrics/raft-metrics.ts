@@ -1,55 +1,64 @@
-import { onePerGroup } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
-import type { Membership } from "../../cluster/membership/membership.ts";
+import type { ShardStatus } from "../../../protocol/messages.ts";
 import { keepsUp } from "../../cluster/status/redundancy.ts";
-import { counter, gauge, type Metric } from "./metric.ts";
+import { by, counter, gauge, type Metric, type Sources } from "./metric.ts";
 
-export function raftMetrics(
-  { id: self, shards }: NodeStatus,
-  { nodes }: Membership,
-  isUp: (node: NodeId) => boolean,
-  elections: ElectionCounter,
-): Metric[] {
-  const groups = onePerGroup(shards);
-  const peers = nodes.map(({ id }) => id).filter((id) => id !== self);
-  const led = groups.filter(({ role }) => role === "leader");
-  const isUnderReplicated = (group: ShardStatus): boolean =>
-    group.voters.some((node) => node !== self && !(isUp(node) && keepsUp(group, node)));
-  const lag = lagByNode(led);
-  return [
-    gauge(
-      "flotilla_raft_groups",
-      "Raft groups with a replica on the node, including the system group.",
-      groups.length,
-    ),
-    gauge("flotilla_raft_groups_led", "Groups that the node leads.", led.length),
-    gauge(
-      "flotilla_raft_groups_without_leader",
-      "Groups in which the node votes and knows no leader.",
-      groups.filter(({ leader, voters }) => leader === null && voters.includes(self)).length,
-    ),
-    gauge(
-      "flotilla_raft_groups_under_replicated",
-      "Groups that the node leads in which a voter is down or far behind.",
-      led.filter(isUnderReplicated).length,
-    ),
-    counter(
-      "flotilla_raft_elections_total",
-      "New terms in the node's groups, including leadership transfers.",
-      elections.count(groups),
-    ),
-    gauge(
-      "flotilla_raft_lag_entries",
-      "Log entries that a peer lacks in the groups that the node leads.",
-      peers.map((peer) => [{ peer }, lag.get(peer) ?? 0]),
-    ),
-    gauge(
-      "flotilla_raft_unapplied_entries",
-      "Committed log entries that the node has not applied.",
+export interface RaftSources extends Sources {
+  /** One status for each group with a replica on the node. */
+  readonly groups: readonly ShardStatus[];
+  readonly elections: ElectionCounter;
+}
+
+export const RAFT_METRICS: readonly Metric<RaftSources>[] = [
+  gauge(
+    "flotilla_raft_groups",
+    "Raft groups with a replica on this node, including the system group.",
+    ({ groups }) => groups.length,
+  ),
+  gauge(
+    "flotilla_raft_groups_led",
+    "Raft groups that this node leads.",
+    ({ groups }) => groups.filter(isLed).length,
+  ),
+  gauge(
+    "flotilla_raft_groups_without_leader",
+    "Raft groups in which this node is a voter and knows no leader.",
+    ({ groups, status }) =>
+      groups.filter(({ leader, voters }) => leader === null && voters.includes(status.id)).length,
+  ),
+  gauge(
+    "flotilla_raft_groups_under_replicated",
+    "Raft groups that this node leads and that have a voter that is down or far behind.",
+    ({ groups, status, isUp }) =>
+      groups
+        .filter(isLed)
+        .filter((group) =>
+          group.voters.some((node) => node !== status.id && !(isUp(node) && keepsUp(group, node))),
+        ).length,
+  ),
+  counter(
+    "flotilla_raft_elections_total",
+    "Elections in the Raft groups of this node, counted as new terms. A transfer of leadership counts too.",
+    ({ elections, groups }) => elections.count(groups),
+  ),
+  gauge(
+    "flotilla_raft_lag_entries",
+    "Log entries that a peer lacks, summed over the Raft groups that this node leads.",
+    by(["peer"], ({ groups, peers }) => {
+      const lag = lagByNode(groups.filter(isLed));
+      return peers.map((peer) => [{ peer }, lag.get(peer) ?? 0]);
+    }),
+  ),
+  gauge(
+    "flotilla_raft_unapplied_entries",
+    "Committed log entries that this node has not applied yet.",
+    ({ groups }) =>
       groups.reduce((sum, { commitIndex, appliedIndex }) => sum + commitIndex - appliedIndex, 0),
-    ),
-  ];
+  ),
+];
+
+function isLed({ role }: ShardStatus): boolean {
+  return role === "leader";
 }
 
 function lagByNode(led: readonly ShardStatus[]): ReadonlyMap<NodeId, number> {

@@ -11,7 +11,7 @@ import { recoveryText } from "../../../src/cli/views/recovery.ts";
 import { statusReply } from "../../../src/cli/views/status.ts";
 import { diagnose } from "../../../src/health/health.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
-import { transactionMetrics } from "../../../src/node/metrics/transaction-metrics.ts";
+import { TRANSACTION_METRICS } from "../../../src/node/metrics/transaction-metrics.ts";
 import { testSeed } from "../../support/seed.ts";
 import { keyPerShard } from "../../support/server/groups.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -116,13 +116,13 @@ class Cluster {
 
   /** The sums over the running nodes of the metrics that tell what locks wait for. */
   gauges(): Readonly<Record<string, number>> {
-    const metrics = this.#machines
+    const sources = this.#machines
       .filter(({ isRunning }) => isRunning)
-      .flatMap((machine) => transactionMetrics(machine.status()!, machine.components!.coordinator.stats));
-    const sumOf = (suffix: string): number =>
-      metrics
-        .filter(({ name }) => name === `flotilla_${suffix}`)
-        .reduce((sum, { values }) => sum + values[0]!.value, 0);
+      .map((machine) => ({ status: machine.status()!, components: machine.components! }));
+    const sumOf = (suffix: string): number => {
+      const { read } = TRANSACTION_METRICS.find(({ name }) => name === `flotilla_${suffix}`)!;
+      return sources.reduce((sum, node) => sum + read(node)[0]!.value, 0);
+    };
     const isOld = Number(sumOf("lock_age_seconds") > 10);
     return {
       locks: sumOf("locks"),
