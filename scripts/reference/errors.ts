@@ -175,11 +175,11 @@ const CODES_END =
   "`BAD_REQUEST` or `TOO_LARGE`. Transactions and watches also reject an unknown option. Other methods ignore an unknown " +
   "option, and emit a process warning of the type `FlotillaWarning`.";
 
-const ENGINE_END = `An argument of the wrong type throws a \`TypeError\`. An unknown option of a method causes a process warning.
+const ENGINE_END = `An argument of the wrong type throws a \`TypeError\`. An unknown option of a method other than \`open\` causes a process warning.
 
 If the directory cannot be used, \`open\` rejects with a \`FileError\`, whose \`code\` comes from the operating system:
 
-- \`EACCES\` means that the user may not write the files.
+- \`EACCES\` means that the process may not write the files. Correct the owner or the permissions of the directory.
 - \`ENOLCK\` means that the file system has no locks. Use a local disk.
 - \`EMLINK\` means that another directory shares the files through hard links, as after \`cp -l\`. Copy the directory with \`cp -r\`, and open the copy.`;
 
