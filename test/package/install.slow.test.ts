@@ -29,9 +29,12 @@ import { RUNTIMES } from "./runtimes.ts";
  * no file name shows: a bundled runtime or development library, or commands that no longer share their code.
  */
 const PACKAGE_BYTES_MAX = 12_000_000;
-/** Tests, benchmarks, source maps, archives, and the TypeScript sources of what `dist` holds as bundles. */
+/**
+ * Tests, benchmarks, source maps, archives, and the TypeScript sources of what `dist` holds as bundles. The
+ * promtool test `alerts.test.yml` is wanted, because users adapt it along with the alerts.
+ */
 const UNWANTED_FILE =
-  /\.(test|bench)\.|\.(map|tgz|tsbuildinfo)$|(^|\/)(node_modules|test|bench)\/|^dist\/.*(?<!\.d)\.tsx?$/;
+  /\.(test|bench)\.(d\.)?[jt]sx?$|\.(map|tgz|tsbuildinfo)$|(^|\/)(node_modules|test|bench)\/|^dist\/.*(?<!\.d)\.tsx?$/;
 const INSTALL_MS_MAX = 120_000;
 /** More than a memtable: the engine's background thread has to write tables. */
 const ENGINE_PROGRAM = `
