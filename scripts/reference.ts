@@ -5,7 +5,9 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cliPage } from "./reference/cli.ts";
 import { errorsPage } from "./reference/errors.ts";
+import { exitCodesPage } from "./reference/exit-codes.ts";
 import { metricsPage } from "./reference/metrics.ts";
 import { redisCommandsPage } from "./reference/redis-commands.ts";
 import { settingsPage } from "./reference/settings.ts";
@@ -16,6 +18,8 @@ const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
   "settings.md": settingsPage,
   "metrics.md": metricsPage,
   "errors.md": errorsPage,
+  "cli.md": cliPage,
+  "exit-codes.md": exitCodesPage,
 };
 
 export const DIRECTORY = join(import.meta.dir, "../docs/reference");

@@ -1,7 +1,8 @@
 /** `flotilla completion`: prints a script that completes the commands in a shell. */
 import type { Command } from "commander";
+import { addGlobalOptions } from "../cli/command-parser.ts";
 import { completionScript, SHELLS } from "../cli/completion.ts";
-import { addConnectionOptions } from "../cli/connection-options.ts";
+import { replCommand } from "../cli/repl-options.ts";
 import { clusterCommand } from "../demo/cluster-options.ts";
 import { benchCommand } from "../load/options.ts";
 import { newCommand } from "../node/command-line/command-line.ts";
@@ -20,18 +21,14 @@ if (shell === undefined) {
   );
   process.exitCode = isHelp ? 0 : 2;
 } else {
-  const globals = addConnectionOptions(newCommand("flotilla", "", ""))
-    .option("--json", "print JSON")
-    .option("--raw", "print keys and values as plain bytes");
+  const globals = addGlobalOptions(newCommand("flotilla", "", ""));
   process.stdout.write(
     completionScript(shell, optionsOf(globals), {
       start: optionsOf(clusterCommand("start")),
       node: optionsOf(nodeCommand("node")),
       bench: optionsOf(benchCommand()),
       engine: engineCommand("engine").commands.flatMap(optionsOf),
-      repl: optionsOf(
-        addConnectionOptions(newCommand("repl", "", "")).option("--redis", "behave as redis-cli does"),
-      ),
+      repl: optionsOf(replCommand("repl")),
     }),
   );
 }

@@ -8,6 +8,7 @@ import { DEFAULT_NODES } from "../demo/cluster-options.ts";
 import { demoCommands } from "../demo/commands.ts";
 import { Controller } from "../demo/controller.ts";
 import { planDemo } from "../demo/demo-nodes.ts";
+import { demoCommand } from "../demo/demo-options.ts";
 import { isFree } from "../demo/free-ports.ts";
 import { loadSampleData } from "../demo/sample-data.ts";
 import { serveDemo } from "../demo/server.ts";
@@ -17,22 +18,12 @@ import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { commandPrefix } from "../lib/own-command.ts";
-import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
+import { numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 
 /** Where the next free ports are looked for. */
 const PORT_STEP = 100;
 const FIRST_PORT_MAX = 65_000;
-const EXAMPLES = `
-The cluster runs until you leave the prompt. Then its data is deleted. After
-SIGKILL, the directory flotilla-demo-* stays in the temporary directory.
-A script on standard input has no console, and ends the demo with its last line.
-
-The console uses the first node's port + 9999, or the next free one. The demo
-listens on loopback only, so a container needs the host's network. It can grow
-to seven nodes. The commands load and add, and the name leader, need the
-permissions of the user default.
-`;
 const SUGGESTIONS = `
 Open the console in a browser, or try here:
   scan ship:    list sample keys
@@ -48,7 +39,7 @@ interface Flags {
 }
 
 async function main(): Promise<number> {
-  const flags = parseFlags();
+  const flags = parseOptions<Flags>(demoCommand(commandPrefix("demo", process.env)), process.argv.slice(2));
   const hasPrompt = flags.serve !== true;
   const isScript = hasPrompt && process.stdin.isTTY !== true;
   const port = numberOption("--port", flags.port, FIRST_PORT_MAX) ?? freePort(DEFAULT_PORT);
@@ -94,17 +85,6 @@ async function main(): Promise<number> {
   } finally {
     await stop();
   }
-}
-
-function parseFlags(): Flags {
-  const description = "Runs a cluster of three nodes, with a web console and a prompt to try it.";
-  const command = newCommand(commandPrefix("demo", process.env), description, EXAMPLES)
-    .option("--serve", "open no prompt: print the console's URL, and run until a signal")
-    .option("--port <port>", `port of the first node (default: ${DEFAULT_PORT}, or a free one)`)
-    .option("--sample-data", "load sample keys (default, except for a script on standard input)")
-    .option("--no-sample-data", "start with an empty store")
-    .option("--json", "print the replies of the prompt as JSON, one a line");
-  return parseOptions<Flags>(command, process.argv.slice(2));
 }
 
 function greeting({ nodes }: Controller, url: string, { serve, json }: Flags): string {

@@ -1,3 +1,4 @@
+import { COMMAND_EXIT_CODES } from "../cli/exit-codes.ts";
 import type { JobHost } from "../cli/run-job.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { bunTransport } from "../env/bun-transport.ts";
@@ -24,7 +25,7 @@ export function jobHost(): JobHost {
       for (const signal of ["SIGINT", "SIGTERM"]) {
         process.on(signal, () => {
           // A second signal does not wait for the job to clean up.
-          if (isStopping) process.exit(130);
+          if (isStopping) process.exit(COMMAND_EXIT_CODES.interrupted);
           isStopping = true;
           listener(signal);
         });

@@ -1,25 +1,19 @@
 /** `flotilla repl`: a prompt for the commands on a cluster. */
 
-import { Command, CommanderError } from "commander";
+import { CommanderError } from "commander";
 import { askSecret } from "../cli/ask-secret.ts";
 import { UsageError } from "../cli/command.ts";
-import { addConnectionOptions, type ConnectionSettings, clientOptions } from "../cli/connection-options.ts";
+import { type ConnectionSettings, clientOptions } from "../cli/connection-options.ts";
 import { checkNpmFlags } from "../cli/damaged-arguments.ts";
 import { withEnvFiles } from "../cli/env-files.ts";
+import { COMMAND_EXIT_CODES } from "../cli/exit-codes.ts";
+import { replCommand } from "../cli/repl-options.ts";
 import { runRepl } from "../cli/run-repl.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
 
-const EXIT_USAGE = 2;
-
 async function main(): Promise<number> {
-  const command = new Command(commandPrefix("repl", process.env)).description(
-    "Opens a prompt for commands on a Flotilla cluster.",
-  );
-  const settings = addConnectionOptions(command)
-    .option("--json", "print replies as JSON, one a line")
-    .option("--redis", "read lines and print replies as redis-cli does")
-    .helpOption("-h, --help", "print this help")
+  const settings = replCommand(commandPrefix("repl", process.env))
     .configureOutput({ outputError: (text, write) => write(withoutUrlPassword(text)) })
     .exitOverride()
     .parse()
@@ -40,5 +34,5 @@ try {
 } catch (error) {
   if (error instanceof UsageError) process.stderr.write(`error: ${withoutUrlPassword(error.message)}\n`);
   else if (!(error instanceof CommanderError)) throw error;
-  process.exitCode = error instanceof CommanderError && error.exitCode === 0 ? 0 : EXIT_USAGE;
+  process.exitCode = error instanceof CommanderError && error.exitCode === 0 ? 0 : COMMAND_EXIT_CODES.usage;
 }

@@ -10,6 +10,7 @@ import { UsageError } from "./command.ts";
 import { parseLine, type Settings, shellWord } from "./command-parser.ts";
 import { type AskSecret, clientOptions } from "./connection-options.ts";
 import { checkEncoding, checkNpmFlags } from "./damaged-arguments.ts";
+import { COMMAND_EXIT_CODES } from "./exit-codes.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
@@ -17,11 +18,6 @@ import { logIn, type Passwords } from "./password-file.ts";
 import { type Reply, shownText } from "./reply.ts";
 import { type JobHost, runJob } from "./run-job.ts";
 import { watch } from "./watch.ts";
-
-const EXIT_OK = 0;
-const EXIT_NO = 1;
-const EXIT_USAGE = 2;
-const EXIT_INTERRUPTED = 130;
 
 /** The process around a command. */
 export interface Surroundings {
@@ -50,7 +46,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
   if (parsed.kind === "usage") return usage(parsed.message, around);
   if (parsed.kind === "text") {
     around.writeOut(utf8(`${parsed.text}\n`));
-    return EXIT_OK;
+    return COMMAND_EXIT_CODES.ok;
   }
   const say = (text: string): void => around.writeError(`${wrapped(text, around.look.columns)}\n`);
   try {
@@ -85,7 +81,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
       const { ask, askSecret, writeError } = around;
       const parts = { asJson, ask, askSecret, connect, keyspace, variables, warn: say, writeError };
       const reply = await runJob(parsed.action, await around.jobHost(), { ...parts, show: showAndFlush });
-      if (reply === undefined) return EXIT_OK;
+      if (reply === undefined) return COMMAND_EXIT_CODES.ok;
       show(reply);
       return exitCodeOf(reply);
     }
@@ -102,7 +98,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
       if (reply.again !== undefined) {
         const screen = around.look.tables && parsed.settings.json !== true ? around.look : undefined;
         await watch(reply, { ...around, screen, show, fail, write: (text) => around.writeOut(utf8(text)) });
-        return EXIT_OK;
+        return COMMAND_EXIT_CODES.ok;
       }
       show(reply);
       while (reply.next !== undefined) {
@@ -122,12 +118,13 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
   } catch (error) {
     if (error instanceof UsageError) return usage(error.message, around);
     fail(error);
-    if (error instanceof JobError && error.code === "INTERRUPTED") return EXIT_INTERRUPTED;
-    return parsed.command.failureExitCode ?? EXIT_NO;
+    if (error instanceof JobError && error.code === "INTERRUPTED") return COMMAND_EXIT_CODES.interrupted;
+    return parsed.command.failureExitCode ?? COMMAND_EXIT_CODES.failed;
   }
 }
 
-const exitCodeOf = (reply: Reply): number => reply.exitCode ?? (reply.ok ? EXIT_OK : EXIT_NO);
+const exitCodeOf = (reply: Reply): number =>
+  reply.exitCode ?? (reply.ok ? COMMAND_EXIT_CODES.ok : COMMAND_EXIT_CODES.failed);
 
 function rendered(reply: Reply, settings: Settings, look: Look): Uint8Array {
   if (settings.json === true) return utf8(`${printableJson(reply.json())}\n`);
@@ -139,5 +136,5 @@ function usage(message: string, around: Surroundings): number {
   around.writeError(
     message.startsWith("Usage:") ? `${message}\n` : `error: ${withoutUrlPassword(message)}\n`,
   );
-  return EXIT_USAGE;
+  return COMMAND_EXIT_CODES.usage;
 }

@@ -112,11 +112,11 @@ describe("help", () => {
         value                  the value; "-" is standard input, except in the prompt
 
       Options:
-        --if-absent            only if the key does not exist
-        --if-present           only if the key exists
+        --if-absent            write only if the key does not exist
+        --if-present           write only if the key exists
         --ttl <time>           the key expires after this time: 500ms, 10s, 5m, 2h, 1d
-        --consistency <level>  leaderless keyspaces: one, quorum, all or a number of
-                               replicas
+        --consistency <level>  in a leaderless keyspace, how many replicas must
+                               answer: one, quorum, all or a number
         -h, --help             print this help
 
       Examples:

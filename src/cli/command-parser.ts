@@ -177,9 +177,7 @@ function newProgram(surface: Surface, name: string, planned: (plan: Plan) => voi
     program
       .description("Flotilla: a distributed key-value store. Runs a cluster, or one command on it.")
       .version(version, "--version", "print the version");
-    addConnectionOptions(program)
-      .option("--json", 'print JSON; binary as {"base64": "..."}')
-      .option("--raw", "print keys and values as plain bytes")
+    addGlobalOptions(program)
       .helpOption("-h, --help", "print this help")
       .addHelpText("after", cliNotes(name));
     if (surface === "flotilla") addPrograms(program);
@@ -196,6 +194,13 @@ function newProgram(surface: Surface, name: string, planned: (plan: Plan) => voi
     }
   }
   return program;
+}
+
+/** The options that every command on a cluster accepts in a shell. */
+export function addGlobalOptions(command: CommanderCommand): CommanderCommand {
+  return addConnectionOptions(command)
+    .option("--json", 'print JSON, with binary data as {"base64": "..."}')
+    .option("--raw", "print keys and values as plain bytes");
 }
 
 /** The commands that are programs of their own: here only for help and for suggestions. */

@@ -29,15 +29,15 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 export function addConnectionOptions(command: CommanderCommand): CommanderCommand {
   return command
-    .option("--addr <addresses>", "host:port of one or more nodes, with commas")
-    .option("--timeout <ms>", "time limit of a request (default: 5000)")
-    .option("--user <name>", "log in as this user; asks for the password")
+    .option("--addr <addresses>", "one or more nodes as host:port, separated by commas")
+    .option("--timeout <ms>", "time limit of a request in ms (default: 5000)")
+    .option("--user <name>", "log in as this user, and ask for the password")
     .option("--password-file <file>", "read the password from this file")
-    .option("--tls", "use TLS, and trust the system's authorities")
+    .option("--tls", "use TLS, and trust the system's CA certificates")
     .option("--tls-ca <file>", "use TLS, and trust this CA certificate")
     .option("--tls-cert <file>", "client certificate (PEM)")
     .option("--tls-key <file>", "private key of the client certificate (PEM)")
-    .option("--keyspace <name>", "keyspace of the keys (default: default)");
+    .option("--keyspace <name>", "use this keyspace instead of the default one");
 }
 
 /** Asks without showing the answer; `undefined`: there is no terminal. */

@@ -12,10 +12,10 @@ export interface Program {
 }
 
 export const PROGRAMS: readonly Program[] = [
-  { name: "demo", summary: "try it: a temporary cluster with a prompt" },
+  { name: "demo", summary: "run a temporary cluster with a prompt" },
   { name: "start", alias: "cluster", summary: "run a cluster on this machine" },
   { name: "node", summary: "run one node" },
-  { name: "repl", summary: "open a prompt for the commands below" },
+  { name: "repl", summary: "open a prompt for commands on a cluster" },
   { name: "bench", summary: "measure the throughput and latency of a cluster" },
   {
     name: "engine",

@@ -49,7 +49,7 @@ export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
         choices: ["hints", "nohints", "redis", "noredis"],
       },
     ],
-    summary: "hints or nohints: show or hide hints; redis or noredis: behave as redis-cli does, or not",
+    summary: "turn hints on (hints) or off (nohints); turn the redis-cli mode on (redis) or off (noredis)",
   },
   {
     ...PLAIN,

@@ -1,16 +1,16 @@
 /** Connects a `Repl` with the terminal. Piped input is executed line by line. */
+
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, connect } from "../client/client.ts";
 import { writeBlocking } from "./blocking-write.ts";
+import { COMMAND_EXIT_CODES } from "./exit-codes.ts";
 import { logIn, type Passwords } from "./password-file.ts";
 import type { PromptExtension } from "./prompt-commands.ts";
 import { Repl } from "./repl.ts";
 import { scriptLines } from "./script-lines.ts";
 import { lookOf } from "./terminal.ts";
 import { TerminalPrompt } from "./terminal-prompt.ts";
-
-const EXIT_FAILED = 1;
 
 /** Returns the exit code. */
 export async function runRepl(
@@ -53,7 +53,7 @@ export async function runRepl(
   // The line editor writes to the stream, whose reader may end first (`| head`).
   process.stdout.on("error", () => undefined);
   try {
-    if (keyspace !== undefined && !(await repl.connect())) return EXIT_FAILED;
+    if (keyspace !== undefined && !(await repl.connect())) return COMMAND_EXIT_CODES.failed;
     if (!isTerminal) return await execute(repl);
     await repl.connect();
     prompt = new TerminalPrompt(repl, join(homedir(), ".flotilla_history"));
@@ -73,7 +73,7 @@ async function execute(repl: Repl): Promise<number> {
   let isAtEnd = true;
   for await (const line of scriptLines(process.stdin)) {
     const result = await repl.run(line, ++lineNumber);
-    if (result === "failed") code = EXIT_FAILED;
+    if (result === "failed") code = COMMAND_EXIT_CODES.failed;
     const reason = result === "failed" ? repl.reasonToStop(line) : undefined;
     if (reason !== undefined)
       process.stderr.write(`stopped at line ${lineNumber}: later commands ${reason}\n`);
@@ -82,5 +82,5 @@ async function execute(repl: Repl): Promise<number> {
   }
   // After exit, it may still be open. A file has no such method.
   process.stdin.unref?.();
-  return (await repl.finish(isAtEnd)) === "failed" ? EXIT_FAILED : code;
+  return (await repl.finish(isAtEnd)) === "failed" ? COMMAND_EXIT_CODES.failed : code;
 }

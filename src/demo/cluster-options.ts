@@ -4,6 +4,7 @@ import { LOG_LEVELS, type LogFormat } from "../env/env.ts";
 import { commandPrefix, ownCommand } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { addSettingFlags, allSettings, Settings } from "../node/command-line/setting-flags.ts";
+import type { Variables } from "../node/command-line/settings-variables.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 import type { SettingKey, SettingTexts } from "../settings/node-settings.ts";
 import { flagOf } from "../settings/setting.ts";
@@ -63,7 +64,7 @@ const OWN_SETTINGS: readonly SettingKey[] = [
 
 const SHARED_SETTINGS = allSettings().filter((key) => !OWN_SETTINGS.includes(key));
 
-export function clusterCommand(name: string): Command {
+export function clusterCommand(name: string, variables: Variables = process.env): Command {
   return addSettingFlags(
     newCommand(name, "Runs a cluster of nodes on this machine.", examples(name))
       .option(
@@ -72,19 +73,23 @@ export function clusterCommand(name: string): Command {
       )
       .option(
         "--port <port>",
-        `port of the first node; the others use the ports after it (default: ${DEFAULT_PORT}, later the ports that they had)`,
+        `port of the first node; the others use the ports after it (default: ${DEFAULT_PORT} for a new cluster; existing nodes keep their ports)`,
       )
       .option(
         "--http-port <port>",
         "HTTP port of the first node (default: each node's port + 10000 or the next free one, on loopback only)",
       )
-      .option("--data <directory>", "parent of the nodes' data directories", "./data")
+      .option("--data <directory>", "directory that holds the data directories of all nodes", "./data")
       .option(
         "--certs <directory>",
-        `directory with a certificate for each node, created by ${ownCommand("certs", [], process.env)}; enables TLS`,
+        `directory with a certificate for each node, created by ${ownCommand("certs", [], variables)}; enables TLS`,
       )
       .option("--host <host>", `address that all nodes listen on (default: ${DEFAULT_HOST})`)
-      .option("--log-level <level>", `least important messages to show: ${LOG_LEVELS.join(", ")}`, "warn")
+      .option(
+        "--log-level <level>",
+        `lowest severity of the log messages to show: ${LOG_LEVELS.join(", ")}`,
+        "warn",
+      )
       .option("--stop-with-stdin", "stop when standard input ends")
       .option("--json", "print one line of JSON when the cluster is ready"),
     SHARED_SETTINGS,

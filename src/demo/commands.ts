@@ -1,6 +1,6 @@
 /** The commands that the demo adds to the prompt. They do the same as the buttons of its page. */
 import { UsageError } from "../cli/command.ts";
-import type { ExtraCommand, PromptExtension } from "../cli/prompt-commands.ts";
+import type { CommandSyntax, ExtraCommand, PromptExtension } from "../cli/prompt-commands.ts";
 import { type Reply, textReply } from "../cli/reply.ts";
 import { plainTable } from "../cli/table.ts";
 import { FlotillaError } from "../client/client.ts";
@@ -23,28 +23,27 @@ const SUMMARIES: Readonly<Record<NodeAction, string>> = {
   start: "start a stopped node with the data that it had",
 };
 
+const NODE = { syntax: "<node>", summary: "the node's id, or leader" };
+const NODES = { ...PLAIN, name: "nodes", summary: "list the nodes with their process ids and states" };
+const ADD = { ...PLAIN, name: "add", summary: "add a node to the cluster" };
+const LOAD = {
+  ...PLAIN,
+  name: "load",
+  arguments: [{ syntax: "[start|stop]", summary: "default: show the counts", choices: ["start", "stop"] }],
+  summary:
+    "start or stop a test load, which writes keys and reads each one back; without an argument, show its counts",
+};
+
+/** The syntax of `demoCommands`, for the reference. */
+export const DEMO_COMMANDS: readonly CommandSyntax[] = [NODES, ...NODE_ACTIONS.map(syntaxOf), ADD, LOAD];
+
 export function demoCommands(controller: Controller): PromptExtension {
   const commands: ExtraCommand[] = [
-    {
-      ...PLAIN,
-      name: "nodes",
-      summary: "list the nodes with their process ids and states",
-      run: async () => nodesReply(controller.state),
-    },
+    { ...NODES, run: async () => nodesReply(controller.state) },
     ...NODE_ACTIONS.map((action) => nodeCommand(action, controller)),
+    { ...ADD, run: () => perform(controller, () => controller.addNode()) },
     {
-      ...PLAIN,
-      name: "add",
-      summary: "add a node to the cluster",
-      run: () => perform(controller, () => controller.addNode()),
-    },
-    {
-      ...PLAIN,
-      name: "load",
-      arguments: [
-        { syntax: "[start|stop]", summary: "default: show the counts", choices: ["start", "stop"] },
-      ],
-      summary: "start or stop a load that reads back every acknowledged write, or show its counts",
+      ...LOAD,
       run: async ([action]) => {
         if (action === undefined) return loadReply(controller.state);
         if (action === "start") return await perform(controller, () => controller.startLoad());
@@ -56,20 +55,21 @@ export function demoCommands(controller: Controller): PromptExtension {
   return { heading: "Demo", commands };
 }
 
+function syntaxOf(action: NodeAction): CommandSyntax {
+  return { ...PLAIN, name: action, arguments: [NODE], summary: SUMMARIES[action] };
+}
+
 function nodeCommand(action: NodeAction, controller: Controller): ExtraCommand {
   const node = {
-    syntax: "<node>",
-    summary: "the node's id, or leader",
+    ...NODE,
     get choices(): readonly string[] {
       const ids = controller.nodes.map(({ id }) => id);
       return action === "start" || action === "resume" ? ids : [...ids, "leader"];
     },
   };
   return {
-    ...PLAIN,
-    name: action,
+    ...syntaxOf(action),
     arguments: [node],
-    summary: SUMMARIES[action],
     run: ([name]) => perform(controller, () => controller.act(action, name!)),
   };
 }

@@ -123,36 +123,39 @@ export function benchCommand({ name, drivers, keyPrefix }: LoadProgram = BENCH):
       new Option("--protocol <name>", "wire protocol").choices(Object.keys(drivers)).default("binary"),
     )
     .addOption(
-      new Option("--workload <name>", "operations of the clients; a to f are those of YCSB")
+      new Option("--workload <name>", "what the clients do; a to f are the workloads of the YCSB benchmark")
         .choices(WORKLOADS)
         .default("put"),
     )
     .option("--clients <n>", "number of clients, each with one request in flight", whole(1, CLIENTS_MAX), 64)
-    .option("--seconds <s>", "measured time", number(0.1, 86_400), 10)
-    .option("--warmup <s>", "time before the measurement starts", number(0, 3600), 1)
+    .option("--seconds <s>", "duration of the measurement, in seconds", number(0.1, 86_400), 10)
+    .option("--warmup <s>", "seconds of load before the measurement starts", number(0, 3600), 1)
     .option("--keys <n>", "number of keys", whole(1, KEYS_MAX), 100_000)
     .option("--key-prefix <text>", "prefix of all keys", parseKeyPrefix, keyPrefix)
-    .option("--value-bytes <n>", "size of a value", whole(0, VALUE_BYTES_MAX), 100)
+    .option("--value-bytes <n>", "size of a value, in bytes", whole(0, VALUE_BYTES_MAX), 100)
     .addOption(
-      new Option("--distribution <name>", "which keys (default: the workload's own)").choices(DISTRIBUTIONS),
+      new Option(
+        "--distribution <name>",
+        "how the clients choose their keys (default: depends on the workload)",
+      ).choices(DISTRIBUTIONS),
     )
     .option(
       "--rate <n>",
-      "open loop: operations per second, as far as clients are idle",
+      "start this many operations per second, instead of as many as possible",
       number(0.1, 10_000_000),
     )
     .option(
       "--connections <n>",
-      "binary: per node (default 1); resp: in total (default: one per client)",
+      "number of connections: per node with the binary protocol (default: 1), or in total with resp (default: one per client)",
       whole(1, CLIENTS_MAX),
     )
-    .option("--seed <n>", "seed of all randomness", whole(0, 0xffff_ffff), 1)
+    .option("--seed <n>", "seed of the random number generator", whole(0, 0xffff_ffff), 1)
     .option("--load-keys", "write every key first (automatic for all workloads but put)")
     .option("--no-preload", "do not write the keys first")
     .addOption(
       new Option(
         "--consistency <level>",
-        "leaderless keyspaces: how many replicas answer each request (default: as the keyspace says)",
+        "in a leaderless keyspace, how many replicas must answer each request (default: the setting of the keyspace)",
       ).choices(["one", "quorum", "all"]),
     )
     .option("--json", "print the result as one line of JSON");

@@ -1,6 +1,6 @@
 /**
- * The exit codes of a node, for its supervisor. A published contract: `docs/operations.md` says what to do
- * with each. 128 + n means that a second signal, number n, stopped the node at once.
+ * The exit codes of a node, for its supervisor. A published contract: `docs/reference/exit-codes.md` says
+ * what to do with each. 128 + n means that a second signal, number n, stopped the node at once.
  */
 export const EXIT_CODES = {
   stopped: 0,

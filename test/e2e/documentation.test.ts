@@ -113,8 +113,8 @@ describe("commands", () => {
     }
   });
 
-  test("docs/commands.md has every command", () => {
-    const page = textOf("docs/commands.md");
+  test("docs/reference/cli.md has every command", () => {
+    const page = textOf("docs/reference/cli.md");
     const words = COMMANDS.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
     expect(words.filter((word) => !page.includes(`\`${word}\``) && !page.includes(`\`${word} `))).toEqual([]);
   });

@@ -11,17 +11,20 @@ export const KEY: CommandArgument = { syntax: "<key>", summary: "the key" };
 export const READ_OPTIONS: readonly CommandOption[] = [
   {
     flags: "--consistency <level>",
-    summary: "leaderless keyspaces: one, quorum, all or a number of replicas",
+    summary: "in a leaderless keyspace, how many replicas must answer: one, quorum, all or a number",
   },
   { flags: "--stale", summary: "read from any replica; the value may be out of date" },
-  { flags: "--lease", summary: "let the leader respond without asking a majority, if leases are on" },
+  {
+    flags: "--lease",
+    summary: "let the leader answer without asking a majority, if the cluster uses leases",
+  },
 ];
 
 /** The option of every write; `writeOptionsOf` reads it. */
 export const WRITE_OPTIONS: readonly CommandOption[] = [
   {
     flags: "--consistency <level>",
-    summary: "leaderless keyspaces: one, quorum, all or a number of replicas",
+    summary: "in a leaderless keyspace, how many replicas must answer: one, quorum, all or a number",
   },
 ];
 

@@ -15,9 +15,9 @@ export const AUTO_SPLIT_COMMAND: Command = {
   options: [YES],
   summary: "show or change whether groups split by themselves",
   details: [
-    "While it is on, the Raft groups split permanently when the cluster has more",
-    "nodes than replicas. The command split works either way. If turning it on",
-    "would split groups at once, the command asks first.",
+    "While auto-split is on, the Raft groups split permanently when the cluster has",
+    "more nodes than replicas. If turning it on would split groups at once, the",
+    "command asks first. The command split works whether auto-split is on or off.",
   ],
   examples: ["auto-split", "auto-split off"],
   takesKeys: false,

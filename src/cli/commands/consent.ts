@@ -10,7 +10,10 @@ import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 
-export const YES: CommandOption = { flags: "--yes", summary: "do not ask, whatever it costs" };
+export const YES: CommandOption = {
+  flags: "--yes",
+  summary: "do not ask for confirmation, even after a warning",
+};
 
 export const DECLINED: Reply = textReply(false, "nothing was changed", { changed: false });
 

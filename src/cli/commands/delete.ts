@@ -15,14 +15,18 @@ export const DELETE_COMMAND: Command = {
   alias: "del",
   arguments: [{ syntax: "[keys...]", summary: "the keys" }],
   options: [
-    { flags: "--prefix <prefix>", summary: "all keys that begin with this, also those written meanwhile" },
+    {
+      flags: "--prefix <prefix>",
+      summary:
+        "delete all keys that begin with this prefix, including keys that are written while the command runs",
+    },
     { flags: "--yes", summary: "do not ask before deleting several keys" },
     ...WRITE_OPTIONS,
   ],
   summary: "delete keys",
   details: [
-    "On a terminal it asks before it deletes several keys. With --prefix it counts",
-    "them first, and scripts need --yes.",
+    "On a terminal, the command asks before it deletes several keys. With --prefix,",
+    "it counts the keys first. A script must pass --yes together with --prefix.",
   ],
   examples: ["delete user:1", "delete user:1 user:2", "delete --prefix user:"],
   takesKeys: true,

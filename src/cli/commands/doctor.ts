@@ -9,7 +9,7 @@ import type { Reply } from "../reply.ts";
 import { settledStatus } from "./waiting.ts";
 
 /** The exit codes of monitoring plugins, as in Nagios and Icinga. */
-const EXIT_CODES = { ok: 0, warning: 1, critical: 2 } as const;
+export const DOCTOR_EXIT_CODES = { ok: 0, warning: 1, critical: 2 } as const;
 const COLORS = { ok: "green", warning: "yellow", critical: "red" } as const;
 
 export const DOCTOR_COMMAND: Command = {
@@ -18,13 +18,14 @@ export const DOCTOR_COMMAND: Command = {
   options: [],
   summary: "check the cluster, and say what to fix",
   details: [
-    "Checks nodes, redundancy, groups, scaling, disks, clocks, versions,",
-    "certificates, access and the age of the last backup.",
-    "Exit code 0: healthy; 1: warnings; 2: critical, or the check could not run.",
+    "The command checks nodes, redundancy, groups, scaling, disks, clocks, versions,",
+    "certificates, access and the age of the last backup. The exit code is 0 for a",
+    "healthy cluster and 1 for warnings. It is 2 for a critical problem, or if the",
+    "check could not run.",
   ],
   examples: ["doctor"],
   takesKeys: false,
-  failureExitCode: EXIT_CODES.critical,
+  failureExitCode: DOCTOR_EXIT_CODES.critical,
   plan:
     () =>
     async ({ client }) =>
@@ -39,7 +40,7 @@ export function doctorReply(status: ClusterStatus, nowMs: number): Reply {
   const summary = `${counted(problems, "problem")}, ${checked} of ${counted(status.nodes.length, "node")} checked`;
   return {
     ok: health === "ok",
-    exitCode: EXIT_CODES[health],
+    exitCode: DOCTOR_EXIT_CODES[health],
     text: (look) =>
       [`${painted(health, look)}: ${summary}`, "", ...checks.flatMap((check) => linesOf(check, look))].join(
         "\n",

@@ -10,7 +10,7 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
     arguments: [KEY],
     options: [],
     summary: "print how long until a key expires",
-    details: ["Prints (nil), with exit code 1, if the key does not exist."],
+    details: ["If the key does not exist, the command prints (nil) and exits with code 1."],
     examples: ["ttl session:1"],
     takesKeys: true,
     plan:
@@ -23,7 +23,7 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
     arguments: [KEY, { syntax: "<time>", summary: "the time from now: 500ms, 10s, 5m, 2h, 1d" }],
     options: [],
     summary: "set when a key expires",
-    details: ["Exit code 1 if the key does not exist."],
+    details: ["The exit code is 1 if the key does not exist."],
     examples: ["expire session:1 30m"],
     takesKeys: true,
     plan: ([key, time]) => {
@@ -39,8 +39,8 @@ export const EXPIRY_COMMANDS: readonly Command[] = [
     name: "persist",
     arguments: [KEY],
     options: [],
-    summary: "keep a key that would expire",
-    details: ["Exit code 1 if the key does not exist, or does not expire."],
+    summary: "remove the expiry time of a key",
+    details: ["The exit code is 1 if the key does not exist, or has no expiry time."],
     examples: ["persist session:1"],
     takesKeys: true,
     plan:

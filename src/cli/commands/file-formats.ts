@@ -11,7 +11,10 @@ interface Format {
 const namesOf = (formats: readonly Format[]): string => formats.map(({ name }) => name).join(", ");
 
 export function formatOption(formats: readonly Format[]): CommandOption {
-  return { flags: "--format <name>", summary: `${namesOf(formats)} (default: by the extension)` };
+  return {
+    flags: "--format <name>",
+    summary: `format of the file: ${namesOf(formats)} (default: detected from the extension)`,
+  };
 }
 
 /** The message omits the location, which may hold a password. */

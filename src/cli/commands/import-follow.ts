@@ -11,10 +11,13 @@ import { serverOptions } from "./import-server.ts";
 import { withLimitWarnings } from "./size-limits.ts";
 
 export const FOLLOW_OPTIONS: readonly CommandOption[] = [
-  { flags: "--follow", summary: "replicate a Redis server until Ctrl-C" },
-  { flags: "--read-only", summary: "with --follow: refuse other writes until it ends" },
-  { flags: "--yes", summary: "let --follow empty the cluster and start again" },
-  { flags: "--detach", summary: "end an unfinished --follow, and keep the keys" },
+  { flags: "--follow", summary: "keep copying the writes of a Redis server until Ctrl-C" },
+  {
+    flags: "--read-only",
+    summary: "with --follow, make the cluster refuse the writes of other clients until the import ends",
+  },
+  { flags: "--yes", summary: "allow --follow to empty the cluster and copy everything again" },
+  { flags: "--detach", summary: "end an unfinished import with --follow, and keep the imported keys" },
 ];
 
 const OTHER_OPTIONS = [

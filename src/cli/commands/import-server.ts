@@ -7,9 +7,9 @@ import { readTlsFiles } from "../connection-options.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 
 export const SERVER_OPTIONS: readonly CommandOption[] = [
-  { flags: "--source-tls-ca <file>", summary: "CA certificate for rediss://" },
-  { flags: "--source-tls-cert <file>", summary: "client certificate for rediss:// (PEM)" },
-  { flags: "--source-tls-key <file>", summary: "private key of that certificate (PEM)" },
+  { flags: "--source-tls-ca <file>", summary: "CA certificate of a rediss:// server" },
+  { flags: "--source-tls-cert <file>", summary: "client certificate for a rediss:// server (PEM)" },
+  { flags: "--source-tls-key <file>", summary: "private key of --source-tls-cert (PEM)" },
 ];
 
 /** Throws `UsageError`. */

@@ -33,12 +33,16 @@ export const KEY_COMMANDS: readonly Command[] = [
     options: [
       ...READ_OPTIONS,
       { flags: "--limit <n>", summary: `print at most this many elements, default ${ELEMENTS_LIMIT}` },
-      { flags: "--siblings", summary: "leaderless keyspaces: print all concurrent values, the newest last" },
+      {
+        flags: "--siblings",
+        summary: "in a leaderless keyspace, print all concurrent values, with the newest one last",
+      },
     ],
     summary: "print the value of a key",
     details: [
-      "Prints (nil), with exit code 1, if the key does not exist. Of a hash, list, set,",
-      "sorted set or stream, it prints the length and the first elements.",
+      "If the key does not exist, the command prints (nil) and exits with code 1. For a",
+      "hash, list, set, sorted set or stream, it prints the length and the first",
+      "elements.",
     ],
     examples: ["get user:1", "get user:1 --stale"],
     takesKeys: true,
@@ -64,8 +68,8 @@ export const KEY_COMMANDS: readonly Command[] = [
       { syntax: "<value>", summary: 'the value; "-" is standard input, except in the prompt' },
     ],
     options: [
-      { flags: "--if-absent", summary: "only if the key does not exist" },
-      { flags: "--if-present", summary: "only if the key exists" },
+      { flags: "--if-absent", summary: "write only if the key does not exist" },
+      { flags: "--if-present", summary: "write only if the key exists" },
       { flags: "--ttl <time>", summary: "the key expires after this time: 500ms, 10s, 5m, 2h, 1d" },
       ...WRITE_OPTIONS,
     ],
@@ -92,7 +96,7 @@ export const KEY_COMMANDS: readonly Command[] = [
   },
   {
     name: "scan",
-    arguments: [{ syntax: "[prefix]", summary: "only keys that begin with this" }],
+    arguments: [{ syntax: "[prefix]", summary: "include only the keys that begin with this prefix" }],
     options: [
       { flags: "--from <key>", summary: "start at this key" },
       { flags: "--to <key>", summary: "stop before this key" },
@@ -102,7 +106,10 @@ export const KEY_COMMANDS: readonly Command[] = [
       ...READ_OPTIONS,
     ],
     summary: "print keys and values, ordered by key",
-    details: ["A hash, list, set, sorted set or stream has its type in place of the value."],
+    details: [
+      "For a hash, list, set, sorted set or stream, the command prints the type instead",
+      "of the value.",
+    ],
     examples: ["scan user:", "scan --from a --to b --limit 10", "scan user: --keys-only"],
     takesKeys: true,
     plan: planScan,
@@ -111,7 +118,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     name: "incr",
     arguments: [KEY, { syntax: "[by]", summary: "the number to add, default 1; may be negative" }],
     options: WRITE_OPTIONS,
-    summary: "add to the number in a key, print the sum",
+    summary: "add to an integer, and print the result",
     details: ["A key that does not exist counts as 0."],
     examples: ["incr visits", "incr visits 10", "incr visits -1"],
     takesKeys: true,
@@ -125,14 +132,17 @@ export const KEY_COMMANDS: readonly Command[] = [
     name: "cas",
     arguments: [
       KEY,
-      { syntax: "[expected]", summary: "the value that the key must have; leave out with --if-absent" },
-      { syntax: "[new]", summary: "the new value; leave out with --delete" },
+      {
+        syntax: "[expected]",
+        summary: "the value that the key must have; omit this argument if you pass --if-absent",
+      },
+      { syntax: "[new]", summary: "the new value; omit this argument if you pass --delete" },
     ],
     options: [
-      { flags: "--if-absent", summary: "the key must not exist" },
+      { flags: "--if-absent", summary: "set the key only if it does not exist" },
       { flags: "--delete", summary: "delete the key instead of setting it" },
     ],
-    summary: "compare and set: change a key if it matches",
+    summary: "set a key only if it has an expected value",
     examples: ["cas state idle busy", "cas state --if-absent idle", "cas state busy --delete"],
     takesKeys: true,
     plan: planCompareAndSet,
@@ -141,7 +151,12 @@ export const KEY_COMMANDS: readonly Command[] = [
     name: "mput",
     alias: "mset",
     arguments: [{ syntax: "<pairs...>", summary: "key, value, key, value, ..." }],
-    options: [{ flags: "--atomic", summary: "write all or none; fastest if the keys have the same {tag}" }],
+    options: [
+      {
+        flags: "--atomic",
+        summary: "write all keys or none; this is fastest if the keys have the same {hash tag}",
+      },
+    ],
     summary: "set several keys",
     details: ["Without --atomic, a failure may leave only some of the keys written."],
     examples: ["mput a 1 b 2 c 3", "mput {cart}:1 apple {cart}:2 pear --atomic"],

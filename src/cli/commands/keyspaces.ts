@@ -35,41 +35,65 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
     name: "keyspace",
     arguments: [
       { syntax: "<action>", summary: "create, change, list, show or drop", choices: ACTIONS },
-      { syntax: "[name]", summary: "the keyspace's name; not with list" },
+      { syntax: "[name]", summary: "the name of the keyspace, for all actions except list" },
     ],
     options: [
-      { flags: "--mode <mode>", summary: "create: raft, linearizable (default), or quorum, leaderless" },
+      {
+        flags: "--mode <mode>",
+        summary: "the mode of a new keyspace: raft (linearizable, the default) or quorum (leaderless)",
+      },
       {
         flags: "--read <level>",
-        summary: "quorum: replicas that serve a read (one, quorum, all, 2)",
+        summary:
+          "in a leaderless keyspace, how many replicas must answer a read: one, quorum, all or a number",
       },
-      { flags: "--write <level>", summary: "quorum: replicas that acknowledge a write" },
+      {
+        flags: "--write <level>",
+        summary:
+          "in a leaderless keyspace, how many replicas must acknowledge a write: one, quorum, all or a number",
+      },
       {
         flags: "--conflicts <how>",
-        summary: "create, quorum: lww (the last write wins), siblings or counter",
+        summary:
+          "how a new leaderless keyspace resolves concurrent writes: lww (the last write wins), siblings or counter",
       },
       {
         flags: "--sloppy",
-        summary: "create, quorum: also acknowledge writes that one replica keeps for others",
+        summary:
+          "let a new leaderless keyspace acknowledge a write that one replica stores on behalf of unreachable replicas",
       },
       {
         flags: "--colocated",
-        summary: "create, raft: keep all keys in one shard, for transactions and scripts",
+        summary:
+          "keep all keys of a new Raft keyspace in one shard, so that transactions and scripts stay fast",
       },
-      { flags: "--max-size <size>", summary: "raft: limit its keys and values (512mb, 2GiB, none)" },
-      { flags: "--when-full <policy>", summary: "at the limit: refuse (default), evict or evict-expiring" },
-      { flags: "--redeliver", summary: "raft: undo a blocking pop whose reply cannot be sent" },
-      { flags: "--no-redeliver", summary: "raft: do not undo it (default)" },
-      { flags: "--count", summary: "show: also count the keys, by reading all of them" },
+      {
+        flags: "--max-size <size>",
+        summary:
+          "limit the total size of the keys and values in a Raft keyspace, such as 512mb or 2GiB; none removes the limit",
+      },
+      {
+        flags: "--when-full <policy>",
+        summary:
+          "what the keyspace does at its size limit: refuse writes (refuse, the default), evict any keys (evict), or evict only keys with an expiry time (evict-expiring)",
+      },
+      {
+        flags: "--redeliver",
+        summary: "in a Raft keyspace, undo a blocking pop if its reply cannot be sent to the client",
+      },
+      { flags: "--no-redeliver", summary: "turn --redeliver off (the default)" },
+      { flags: "--count", summary: "with show, also count the keys by reading all of them" },
       { flags: "--yes", summary: "do not ask for confirmation" },
     ],
-    summary: "create, change, list, show, drop keyspaces",
+    summary: "create, change, inspect or drop keyspaces",
     details: [
-      "A keyspace is a separate set of keys. drop deletes it and all its keys for good.",
-      "On a terminal, drop asks for confirmation.",
-      "The name of a Redis database is its number, 0 to 15.",
-      "A limit that would evict keys at once needs a confirmation or --yes.",
-      "A size without a unit is in bytes. change keeps the options that you leave out.",
+      "A keyspace is a separate set of keys. The name of a Redis database is its",
+      "number, from 0 to 15. The action list shows the keys and bytes of each keyspace.",
+      "The action change keeps every option that you omit. The action drop permanently",
+      "deletes a keyspace with all its keys, and asks first on a terminal.",
+      "",
+      "A size without a unit is in bytes. If a new size limit would evict keys at once,",
+      "you must confirm the change or pass --yes.",
     ],
     examples: [
       "keyspace create orders",

@@ -24,7 +24,10 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     arguments: [NODE],
     options: [{ flags: "--undo", summary: "let the node hold shards again" }, WAIT, YES],
     summary: "move all shards off a node",
-    details: ["The node stays in the cluster, and holds no shards until --undo."],
+    details: [
+      "The node stays in the cluster, but holds no shards until you run the command",
+      "again with --undo. Interrupting --wait does not stop the moves.",
+    ],
     examples: ["drain n2", "drain n2 --wait", "drain n2 --undo"],
     takesKeys: false,
     plan:
@@ -51,10 +54,11 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     name: "remove",
     arguments: [NODE],
     options: [WAIT, YES],
-    summary: "remove a node for good",
+    summary: "remove a node permanently",
     details: [
-      "Its shards move to other nodes. Its id can't be used again.",
-      "If fewer nodes than replicas remain, it offers to lower the number of replicas.",
+      "The shards of the node move to other nodes, and its id can never be used again.",
+      "If fewer nodes than replicas would remain, the command offers to lower the",
+      "number of replicas. Interrupting --wait does not stop the moves.",
     ],
     examples: ["remove n2"],
     takesKeys: false,
@@ -75,14 +79,18 @@ export const MEMBER_COMMANDS: readonly Command[] = [
   {
     name: "replace",
     arguments: [
-      { syntax: "<node>", summary: "the node to remove for good" },
-      { syntax: "<successor>", summary: "the node that gets its shards; it must have joined already" },
+      { syntax: "<node>", summary: "the node to remove permanently" },
+      {
+        syntax: "<successor>",
+        summary: "the node that takes over the shards; this node must already have joined",
+      },
     ],
     options: [WAIT, YES],
-    summary: "remove a node, give its shards to another",
+    summary: "permanently replace a node with another",
     details: [
-      "First start the successor with --join and --replaces <node>, so that no Raft",
-      "group splits.",
+      "The command moves the shards of the node to its successor, and then removes the",
+      "node. First start the successor with --join and --replaces <node>, so that no",
+      "Raft group splits. Interrupting --wait does not stop the moves.",
     ],
     examples: ["replace n2 n4"],
     takesKeys: false,
@@ -109,7 +117,10 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     arguments: [],
     options: [{ flags: "--dry-run", summary: "only show the moves" }],
     summary: "show replica moves, and plan them now",
-    details: ["The cluster also rebalances by itself; this command only makes it look at once."],
+    details: [
+      "The cluster also rebalances by itself. This command only makes the cluster plan",
+      "the necessary moves immediately.",
+    ],
     examples: ["rebalance --dry-run", "rebalance"],
     takesKeys: false,
     plan:
@@ -123,7 +134,7 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       { syntax: "<node>", summary: "the id or address of the new leader" },
       {
         syntax: "[shard]",
-        summary: "a shard, or a group such as 0-31; default: all that the asked node leads",
+        summary: "a shard, or a group such as 0-31; default: all groups that the node in --from leads",
       },
     ],
     options: [{ flags: "--from <node>", summary: "the id or address of the node to ask; default: any node" }],

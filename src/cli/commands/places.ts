@@ -20,12 +20,15 @@ export const PLACE_COMMANDS: readonly Command[] = [
   {
     name: "ring",
     arguments: [
-      { syntax: "[key]", summary: 'the word "key", if one key is asked for' },
-      { syntax: "[name]", summary: "the key" },
+      { syntax: "[key]", summary: 'the word "key", to look up a single key' },
+      { syntax: "[name]", summary: "the key to look up" },
     ],
     options: [],
-    summary: "show how much of the keys each node holds",
-    details: ["With a key: its slot, shard, group, leader and replicas, even if it is missing."],
+    summary: "show each node's share of the keys",
+    details: [
+      "With the word key and the name of a key, the command shows the slot, shard,",
+      "group, leader and replicas of that key. The key need not exist.",
+    ],
     examples: ["ring", "ring key user:1"],
     takesKeys: false,
     plan: ([what, key]) => {
@@ -40,10 +43,11 @@ export const PLACE_COMMANDS: readonly Command[] = [
     name: "explain",
     arguments: [KEY],
     options: [],
-    summary: "show where a key is, down to the table",
+    summary: "show the shard and the files that hold a key",
     details: [
-      "Lists the memtables and tables that the leader searches for the key, in order.",
-      "In a leaderless keyspace also what each replica has.",
+      "The command lists the memtables and table files in which the leader searches for",
+      "the key, in that order. In a leaderless keyspace, it also shows the version of",
+      "the key on each replica.",
     ],
     examples: ["explain user:1"],
     takesKeys: true,

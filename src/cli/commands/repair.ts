@@ -11,12 +11,12 @@ const PROGRESS_EVERY_MS = 2_000;
 export const REPAIR_COMMAND: Command = {
   name: "repair",
   arguments: [],
-  options: [{ flags: "--shard <number>", summary: "only this shard; default: all" }],
-  summary: "make replicas of leaderless keyspaces equal",
+  options: [{ flags: "--shard <number>", summary: "repair only this shard; default: all shards" }],
+  summary: "synchronize replicas of leaderless keyspaces",
   details: [
     "Nodes do this by themselves every 30 seconds. The command waits until a new",
-    "repair has reached all replicas. Exit code 1 if a replica could not be",
-    "reached.",
+    "repair has reached all replicas. The exit code is 1 if a replica could not",
+    "be reached.",
   ],
   examples: ["repair", "repair --shard 3"],
   takesKeys: false,

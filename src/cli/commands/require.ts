@@ -16,9 +16,9 @@ export const REQUIRE_COMMAND: Command = {
   options: [],
   summary: "lift or restore required authentication or TLS",
   details: [
-    "The cluster records a requirement once all members enforce it. After off,",
-    "each node enforces it until you restart that node with --no-require-auth",
-    "or --no-require-tls.",
+    "The cluster records a requirement when all members enforce it. The state off",
+    "removes only that record. Each node keeps enforcing the requirement until you",
+    "restart the node with --no-require-auth or --no-require-tls.",
   ],
   examples: ["require auth off", "require tls on"],
   takesKeys: false,

@@ -24,14 +24,16 @@ export const STATUS_COMMANDS: readonly Command[] = [
     options: [
       {
         flags: "--watch [seconds]",
-        summary: `print it again at this interval, default ${WATCH_SECONDS}`,
+        summary: `print the status again at this interval, default ${WATCH_SECONDS}`,
         cliOnly: true,
       },
     ],
     summary: "show nodes, Raft groups, leaders and lag",
     details: [
-      "lag: how many log entries each replica is behind its leader; ? where the leader",
-      "has not heard from the replica yet. Exit code 1 if a shard has no leader.",
+      "The lag of a replica is the number of log entries by which it is behind its",
+      "leader. A question mark means that the leader has not heard from the replica",
+      "yet. The output also shows replica moves, and how many more nodes may fail. The",
+      "exit code is 1 if a shard has no leader.",
     ],
     examples: ["status"],
     takesKeys: false,
@@ -42,7 +44,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     arguments: [ASKED_NODE],
     options: [],
     summary: "show one node: requests, storage, memory",
-    details: ["With a section of Redis' INFO in place of the node, it prints that section."],
+    details: ["If you name a section of Redis' INFO instead of a node, the command prints that", "section."],
     examples: ["info", "info n2", "info 127.0.0.1:7002", "info keyspace"],
     takesKeys: false,
     plan:
@@ -104,8 +106,11 @@ export const STATUS_COMMANDS: readonly Command[] = [
     name: "members",
     arguments: [],
     options: [],
-    summary: "show in how many groups each node votes",
-    details: ["A Raft group serves a range of shards, or the metadata. A learner has no vote."],
+    summary: "show the votes of each node in Raft groups",
+    details: [
+      "A Raft group serves either a range of shards or the metadata of the cluster. A",
+      "learner is a replica that has no vote.",
+    ],
     examples: ["members"],
     takesKeys: false,
     plan:

@@ -12,18 +12,19 @@ export const USER_COMMANDS: readonly Command[] = [
     name: "user",
     arguments: [
       { syntax: "<action>", summary: "set, list or delete", choices: ACTIONS },
-      { syntax: "[name]", summary: "the user's name; not with list" },
-      { syntax: "[rules...]", summary: "set: what the user may do, as after Redis' ACL SETUSER" },
+      { syntax: "[name]", summary: "the name of the user, for the actions set and delete" },
+      {
+        syntax: "[rules...]",
+        summary: "with set, the permissions of the user, in the syntax of Redis' ACL SETUSER",
+      },
     ],
-    options: [
-      { flags: "--new-password", summary: "set: turn the user on, with a password that is asked for" },
-    ],
+    options: [{ flags: "--new-password", summary: "with set, ask for a new password, and enable the user" }],
     summary: "create, change, list or delete users",
     details: [
-      "Rules: ~app:* (keys), %R~app:* (only reading), +@read, +get, -@dangerous,",
-      "&news:* (channels), keyspace=orders, on, off, reset. Later rules win.",
-      "Put -- before rules that begin with a dash. Without a terminal, the new",
-      "password is read from standard input.",
+      "Examples of rules are ~app:* (keys), %R~app:* (keys, read-only), &news:*",
+      "(channels), +@read, +get, -@dangerous, keyspace=orders, on, off and reset. A",
+      "later rule overrides an earlier one. Put -- before rules that begin with a dash.",
+      "Without a terminal, the command reads the new password from standard input.",
     ],
     examples: [
       "user set admin --new-password allkeys allchannels +@all",
@@ -38,8 +39,11 @@ export const USER_COMMANDS: readonly Command[] = [
     name: "token",
     arguments: [{ syntax: "<action>", summary: "create", choices: ["create"] }],
     options: [],
-    summary: "make a token with which one node may join",
-    details: ["It is valid once, for an hour: start the new node with --join-token-file."],
+    summary: "create a token that lets one node join",
+    details: [
+      "A token is valid for one hour, and for one node. Save the token in a file, and",
+      "start the new node with --join-token-file.",
+    ],
     examples: ["token create"],
     takesKeys: false,
     plan: ([action]) => {

@@ -7,17 +7,18 @@ import type { Reply } from "../reply.ts";
 
 export const WATCH_COMMAND: Command<JobAction> = {
   name: "watch",
-  arguments: [{ syntax: "[prefix]", summary: "only keys that begin with this" }],
+  arguments: [{ syntax: "[prefix]", summary: "include only the keys that begin with this prefix" }],
   options: [
-    { flags: "--key <key>", summary: "only this key" },
-    { flags: "--initial", summary: "begin with the current keys" },
+    { flags: "--key <key>", summary: "watch only this key" },
+    { flags: "--initial", summary: "print the existing keys first, and then their changes" },
     { flags: "--after <token>", summary: "continue after the event with this token" },
   ],
   summary: "print changes of keys as they happen",
   details: [
-    "Runs until Ctrl-C, and then prints the token to continue with. With --json,",
-    "each event is a line with its revision and its token.",
-    "At the prompt, watch is Redis' WATCH: see help redis watch.",
+    "The command runs until Ctrl-C. It then prints a token, which you can pass to",
+    "--after to continue without missing a change. With --json, each event is one",
+    "line with its revision and its token. At the prompt, watch means Redis' WATCH",
+    "instead: see help redis watch.",
   ],
   examples: ["watch config/", "watch --key leader --initial"],
   takesKeys: true,

@@ -28,10 +28,10 @@ export const REDIS_COMMAND: Command = {
   options: [{ flags: "--yes", summary: "do not ask before flushdb and flushall" }],
   summary: "run a Redis command, such as hset or lrange",
   details: [
-    "The word redis is needed only if Flotilla has a command of the same name, such",
-    "as set, scan or info; at the prompt, only if the line is valid as that command.",
-    "help <name> and help redis <name> describe a command. In a shell, a nil reply",
-    "and an error have exit code 1. help @list describes all commands of a group.",
+    "You can omit the word redis, unless Flotilla has a command of the same name,",
+    "such as set, scan or info. In a shell, the exit code is 1 for a nil reply or an",
+    "error. To describe a Redis command, type help redis <name>. To describe a group",
+    "of commands, type help and the group, as in help @list.",
     "",
     ...Object.entries({ ...REDIS_COMMAND_GROUPS, "prompt only": CONNECTION_COMMANDS }).flatMap(
       ([group, names]) => wrapped(`${group.padEnd(12)} ${names.join(" ")}`, HELP_COLUMNS).split("\n"),

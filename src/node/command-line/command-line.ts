@@ -10,9 +10,10 @@ import { expandHome } from "../../env/home-path.ts";
 import { excessArgument } from "../../lib/excess-argument.ts";
 import { withoutUrlPassword } from "../../lib/url-password.ts";
 import { numberFrom, SettingError } from "../../settings/setting.ts";
+import { EXIT_CODES } from "../exit-codes.ts";
 
-export const EXIT_OK = 0;
-export const EXIT_USAGE = 2;
+export const EXIT_OK = EXIT_CODES.stopped;
+export const EXIT_USAGE = EXIT_CODES.usage;
 
 /** Ends the command. `message` is for the user: the help, the version, or an error. */
 export class Stop extends Error {

@@ -1,12 +1,4 @@
-/**
- * `flotilla engine`: verifies, repairs and dumps a store of the engine. `storage/tools` does the work.
- *
- * | exit code | meaning |
- * |---|---|
- * | 0 | no problems, or all are repaired |
- * | 1 | there are problems, or a repair is needed |
- * | 2 | the command could not run: wrong arguments, an open store, a newer format, a disk error |
- */
+/** `flotilla engine`: verifies, repairs and dumps a store of the engine. `storage/tools` does the work. */
 
 import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
@@ -30,9 +22,13 @@ import {
 } from "../../storage/tools/verify.ts";
 import { newCommand, splitAtEquals } from "./command-line.ts";
 
-export const EXIT_OK = 0;
-export const EXIT_PROBLEMS = 1;
-export const EXIT_FAILED = 2;
+export const ENGINE_EXIT_CODES = {
+  /** The store has no problems, or all are repaired. */
+  ok: 0,
+  problems: 1,
+  /** The command could not run: wrong arguments, an open store, a newer format or a disk error. */
+  failed: 2,
+} as const;
 
 export interface Surroundings {
   /** The command as users type it, for help and advice. */
@@ -51,17 +47,18 @@ Examples:
   ${name} repair ./data --yes    repairs the store, and keeps the removed files in ./data/lost
   ${name} dump ./data/000012.table --limit 20
 
-Close the store first. The store of a node is the directory "engine" in its data directory. Do not repair the store of a
-cluster member: it may then lack data that the node has acknowledged to the others (docs/operations.md).
+First stop the node or program that uses the store. The store of a node is the directory "engine" in its data directory.
+Do not repair the store of a cluster member, because the node may then lack data that it has acknowledged to other nodes
+(see docs/operations.md). repair needs free disk space for the tables that it writes.
 
-verify cannot detect files that were replaced by older versions together with the manifest, or damage to the last record
-of a log or manifest after a crash. repair needs free space for the tables that it writes.
+verify cannot detect two kinds of damage: files that were replaced by older versions together with the manifest, and
+damage to the last record of a log or manifest after a crash.
 
 Exit codes: 0 no problems, or repaired; 1 problems were found; 2 the command could not run.`;
 
 /** Runs one command. Resolves with its exit code. */
 export async function runEngineCommand(args: readonly string[], around: Surroundings): Promise<number> {
-  let exitCode = EXIT_OK;
+  let exitCode: number = ENGINE_EXIT_CODES.ok;
   const run = (action: () => number | Promise<number>): Promise<void> =>
     Promise.resolve(action()).then((code) => {
       exitCode = code;
@@ -82,10 +79,11 @@ export async function runEngineCommand(args: readonly string[], around: Surround
     await command.parseAsync(args.flatMap(splitAtEquals), { from: "user" });
     return exitCode;
   } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT_OK : EXIT_FAILED;
+    if (error instanceof CommanderError)
+      return error.exitCode === 0 ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.failed;
     if (!(error instanceof StorageError || error instanceof FileError)) throw error;
     around.writeError(`error: ${error.message}\n`);
-    return EXIT_FAILED;
+    return ENGINE_EXIT_CODES.failed;
   }
 }
 
@@ -123,7 +121,9 @@ export function engineCommand(
   const command = newCommand(name, "Verifies, repairs and dumps a store of the engine.", examples(name));
   command
     .command("verify <directory>")
-    .description("check every file of a store, and that they fit together; changes nothing")
+    .description(
+      "check every file of a store, and check that the files are consistent with each other; changes nothing",
+    )
     .option("--json", "print one JSON object")
     .option("--progress", "show the progress even if standard error is not a terminal")
     .action(verify);
@@ -132,7 +132,7 @@ export function engineCommand(
     .description("make a damaged store usable again, and report what is lost")
     .option("--yes", "repair the store; without this flag only the plan is printed")
     .option("--dry-run", "print only the plan, even with --yes")
-    .option("--after-damage", "also recover the batches of the log after damaged bytes")
+    .option("--after-damage", "also recover the writes that follow a damaged part of the write-ahead log")
     .option("--json", "print one JSON object")
     .option("--progress", "show the progress even if standard error is not a terminal")
     .action(repair);
@@ -141,8 +141,8 @@ export function engineCommand(
     .description("print the readable contents of a table, a log file, a manifest or CURRENT")
     .option("--keys-only", "omit the values")
     .option("--json", "print one JSON object per line")
-    .option("--limit <count>", "most entries or operations to print")
-    .option("--number <number>", "the number of the file, if its name does not have it")
+    .option("--limit <count>", "print at most this many entries or operations")
+    .option("--number <number>", "the file's number in the store, if the file has been renamed")
     .action(dump);
   return command;
 }
@@ -152,9 +152,9 @@ function verify(directory: string, flags: VerifyFlags, around: Surroundings): nu
     const report = withProgress(flags, around, (progress) => verifyStore(around.fs, directory, progress));
     if (flags.json === true) around.writeOut(`${JSON.stringify(report)}\n`);
     else tell(report, around);
-    if (report.problems.length === 0) return EXIT_OK;
+    if (report.problems.length === 0) return ENGINE_EXIT_CODES.ok;
     if (flags.json !== true) around.writeOut(`what a repair would do: ${around.name} repair ${directory}\n`);
-    return EXIT_PROBLEMS;
+    return ENGINE_EXIT_CODES.problems;
   });
 }
 
@@ -174,18 +174,18 @@ function repair(directory: string, flags: RepairFlags, around: Surroundings): Pr
     const { problems, steps, losses } = plan;
     if (asJson && (problems.length === 0 || !writes)) {
       around.writeOut(`${JSON.stringify({ repaired: false, problems, steps, losses })}\n`);
-      return problems.length === 0 ? EXIT_OK : EXIT_PROBLEMS;
+      return problems.length === 0 ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.problems;
     }
     if (problems.length === 0) {
       around.writeOut("nothing to repair\n");
-      return EXIT_OK;
+      return ENGINE_EXIT_CODES.ok;
     }
     if (!asJson) tellPlan(plan, around);
     if (!writes) {
       around.writeOut(
         `\nNothing was changed. To repair the store: ${around.name} repair ${directory} --yes\n`,
       );
-      return EXIT_PROBLEMS;
+      return ENGINE_EXIT_CODES.problems;
     }
     const { lost, moved, written } = await repairStore(fs, plan);
     const report = withProgress(flags, around, (progress) => verifyStore(fs, directory, progress));
@@ -198,7 +198,7 @@ function repair(directory: string, flags: RepairFlags, around: Surroundings): Pr
       );
       tell(report, around);
     }
-    return report.problems.length === 0 ? EXIT_OK : EXIT_PROBLEMS;
+    return report.problems.length === 0 ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.problems;
   });
 }
 
@@ -223,11 +223,11 @@ function dumpFile(file: string, flags: DumpFlags, around: Surroundings): number 
     around.writeError(
       `error: ${file} does not have the name of a store file (000012.table, 000013.wal, 000014.manifest, CURRENT); if it is one, pass its number with --number\n`,
     );
-    return EXIT_FAILED;
+    return ENGINE_EXIT_CODES.failed;
   }
   const options = { keysOnly: flags.keysOnly === true, json: flags.json === true, limit };
   const whole = dump(around.fs, file, found, options, (line) => around.writeOut(`${line}\n`));
-  return whole ? EXIT_OK : EXIT_PROBLEMS;
+  return whole ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.problems;
 }
 
 function numberOf(flag: string, text: string | undefined): number | undefined {

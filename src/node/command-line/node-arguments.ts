@@ -66,7 +66,7 @@ export function nodeCommand(name: string): Command {
   return addSettingFlags(newCommand(name, description, examples(name)))
     .option(
       "--config <file>",
-      "TOML file with these settings; its keys are the names of the flags, and flags win",
+      "read settings from this TOML file, whose keys are the names of the flags; a flag overrides the file",
     )
     .option("--stop-with-stdin", "stop when standard input ends, for example because the parent process died")
     .option("--json", "print JSON lines, one when the node serves and one when it is ready");
@@ -83,7 +83,7 @@ Examples:
   ${name} --id n4 --port 7004 --join 127.0.0.1:7001 --replaces n3
       a node that takes the place of n3
   ${name} --data ./data/n4
-      the same node again: its directory says the rest
+      the same node again, with the settings that its data directory remembers
   ${name} --config node.toml --log-level debug
       settings from a file, for example:
         id = "n1"
