@@ -122,7 +122,8 @@ function entryOf(command: Command): string {
   const syntax = (row.syntax ?? "").replaceAll(/:\w+|\+(?=\.\.\.)/g, "");
   return blocks(
     heading,
-    code(`${nameOf(command)} ${syntax}`.trim()),
+    // The rows of refused subcommands do not declare the arguments that Redis takes.
+    state === "Refused" && syntax === "" ? undefined : code(`${nameOf(command)} ${syntax}`.trim()),
     `**${state}.** ${text(row.summary)} ${code(categories.map((category) => `@${category}`).join(" "))}`,
     list([...differences, ...(onlyRedisScriptsCall(command) ? ["A script cannot call this command."] : [])]),
   );
