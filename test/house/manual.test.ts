@@ -1,0 +1,44 @@
+/** Rules for the manual, which is the README and the pages directly in `docs/`. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT, sourceFiles } from "./source-files.ts";
+
+/**
+ * At this limit, move look-up tables and rare details to `docs/reference/`, which has no limit, or replace a
+ * repeated explanation with a link. Never compress a sentence to save words.
+ */
+const WORDS_MAX = 34_000;
+
+const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+const PAGES = ["README.md", ...sourceFiles(["docs"], "*.md").map(({ path }) => path)];
+
+/** Each match of `pattern` in the pages that `known` lacks. */
+function unknownNames(pages: readonly string[], pattern: RegExp, known: ReadonlySet<string>): string[] {
+  const found = pages.flatMap((page) => (textOf(page).match(pattern) ?? []).map((name) => ({ page, name })));
+  expect(found).not.toBeEmpty();
+  return found.filter(({ name }) => !known.has(name)).map(({ page, name }) => `${page} names ${name}`);
+}
+
+test("the manual stays below its limit of words", () => {
+  expect(PAGES).toContain("docs/redis.md");
+  const words = PAGES.flatMap((page) => textOf(page).match(/\S+/g) ?? []);
+  expect(words.length).toBeLessThan(WORDS_MAX);
+});
+
+test("every metric that the manual names exists", () => {
+  const metric = /\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
+  // The fields that Flotilla adds to INFO have the same prefix.
+  const defined = textOf("docs/reference/metrics.md") + textOf("src/server/redis/diagnostics/info-text.ts");
+  expect(unknownNames(PAGES, metric, new Set(defined.match(metric)))).toEqual([]);
+});
+
+test("every flag that the manual names exists", () => {
+  const generated = textOf("docs/reference/settings.md") + textOf("docs/reference/cli.md");
+  const known = new Set(generated.match(/--[a-z][a-z0-9-]*/g));
+  // A flag of another program follows that program's name, so only flags that begin a code span count.
+  const flag = /(?<=`)--[a-z][a-z0-9-]*/g;
+  // The page on performance names the flags of benchmarks and of the servers that they compare.
+  const pages = PAGES.filter((page) => page !== "docs/performance.md");
+  expect(unknownNames(pages, flag, known)).toEqual([]);
+});
