@@ -112,6 +112,12 @@ export function eventRowOf(name: string): EventRow | undefined {
   return ROWS.get(name);
 }
 
+/** Whether any letter of `notify-keyspace-events` selects the event. `A` selects an unknown event. */
+export function isPublished(name: string): boolean {
+  const row = ROWS.get(name);
+  return row === undefined || row.class !== undefined;
+}
+
 /**
  * Whether the letters of `notify-keyspace-events` select an event. `A` stands for all classes but `m` and
  * `n`.

@@ -7,7 +7,7 @@ import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { type KeyspaceId, shardId } from "../../../../protocol/ids.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
-import { type EventName, eventRowOf } from "../../../data/events.ts";
+import { type EventName, isPublished } from "../../../data/events.ts";
 import type { GroupProgress, KeyEvent, KeyObserver } from "../../../data/key-events.ts";
 import type { Clock } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
@@ -111,7 +111,7 @@ export class EventSource implements KeyObserver {
     return segments
       .flatMap(({ events }) => events)
       .filter((event) => event.isOwn && isWanted(wish, event))
-      .filter(({ name }) => eventRowOf(name)?.class !== undefined)
+      .filter(({ name }) => isPublished(name))
       .map((event) => ({ ...event, database: this.databaseOf(event.keyspace) ?? "" }));
   }
 
