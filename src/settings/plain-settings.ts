@@ -156,7 +156,7 @@ export const STORAGE_SETTINGS = {
     help: "memory in MiB in which this node caches data from its files, at most a quarter of the node's memory",
     details:
       "The node's memory is that of its machine, or the limit of its container or control group if that limit is lower. " +
-      "The node refuses to start with a larger cache, and its message names the largest possible value.\n\n" +
+      "With a larger cache, the node exits with code 1, and its message names the largest possible value.\n\n" +
       "All Raft groups of a node share one cache. If the cluster has leaderless keyspaces, they get a second cache of the same size. " +
       "Raise the value if `flotilla info` shows a low hit rate of the cache while the node has spare memory.",
     defaultText: "a sixteenth of the node's memory, at most 512 MiB",
