@@ -88,9 +88,11 @@ export function defineCommands(
 /** The function with which the connection itself serves a command, if there is one. */
 export function runOf({ run, answer, refusal, execute, translate }: CommandRow): RunCommand | undefined {
   // MOVE and OBJECT FREQ check their arguments or their key first, as Redis does, and then refuse.
-  if (refusal !== undefined && execute === undefined && translate === undefined)
-    return (context, _args, position) => context.error(position, refusal);
-  return run ?? (answer && runAnswer(answer));
+  const refuse: RunCommand | undefined =
+    refusal !== undefined && execute === undefined && translate === undefined
+      ? (context, _args, position) => context.error(position, refusal)
+      : undefined;
+  return run ?? (answer && runAnswer(answer)) ?? refuse;
 }
 
 function runAnswer(answer: Answer): RunCommand {
