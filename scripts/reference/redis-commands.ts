@@ -119,7 +119,7 @@ function entryOf(command: Command): string {
   if (subcommands.size > 0 && row.run === undefined)
     return blocks(heading, text(row.summary), list(differences));
   const state = row.refusal !== undefined ? "Refused" : row.hasNoEffect ? "No effect" : "Supported";
-  const syntax = (row.syntax ?? "").replaceAll(/:\w+|\+(?=\.\.\.)/g, "");
+  const syntax = (row.syntax ?? "").replaceAll(/:[\w-]+|\+(?=\.\.\.)/g, "");
   return blocks(
     heading,
     // The rows of refused subcommands do not declare the arguments that Redis takes.

@@ -173,7 +173,7 @@ export const STORAGE_SETTINGS = {
     details:
       "Use `zstd` (Zstandard) if disk space is scarce, if the disk is slow, or if the data is much larger than the memory.\n\n" +
       "A change applies only to new data files. Existing files keep their format until a compaction rewrites them, and files with data that never changes may keep it forever. " +
-      "A node reads both formats whatever the setting is, and so does every earlier release of Flotilla.\n\n" +
+      "A node reads both formats whatever the setting is. Earlier releases can read compressed files too, so compression adds no obstacle to a downgrade.\n\n" +
       "The setting does not affect the Raft log, backups, the data that nodes send to each other, or what counts toward the size limit of a keyspace.\n\n" +
       `A list begins with level 0, which holds the newest data, and its last method applies to all remaining levels. Level ${LEVELS - 1} holds most of the data. ` +
       "For example, `none,zstd` leaves only the newest files uncompressed.",
