@@ -119,7 +119,9 @@ test("an eviction is an event, invalidates client-side caches, and spares locks"
     ["GET", "first"],
   ]);
   await subscriber.call("SUBSCRIBE", "__keyspace@0__:first");
-  await cache.pipeline(sets(0, 4000));
+  // Eviction samples its victims, so even the oldest key can survive several rounds. TYPE is no use of a key.
+  for (let first = 0; (await cache.call("TYPE", "first")) !== "+none"; first += 4000)
+    await cache.pipeline(sets(first, 4000));
   expect(await subscriber.next()).toEndWith("evicted");
   expect(await tracker.next()).toMatch(/invalidate.*first/s);
   expect(await cache.call("EXISTS", "leader:lock{leader}")).toBe(":1");

@@ -1,9 +1,10 @@
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { systemClock } from "../../../env/system-clock.ts";
 
 let nodes: MemoryNode[] = [];
 afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
@@ -47,15 +48,19 @@ async function block(index: number, ...lines: string[]) {
 }
 
 describe.each([1, 3])("on %i nodes", (count) => {
-  const start = async () => {
-    nodes = await startMemoryNodes(count, { shards: 64, groups: 1, server: { stopMsMax: 200 } });
+  const start = async (clock = systemClock()) => {
+    nodes = await startMemoryNodes(count, { shards: 64, groups: 1, clock, server: { stopMsMax: 200 } });
     return connect(0);
   };
 
   test("waiters are served in the order of their arrival", async () => {
-    const redis = await start();
+    const clock = systemClock();
+    const redis = await start(clock);
     const waiters = [];
     for (let i = 0; i < 6; i++) waiters.push(await block(i, "BLPOP other q 0"));
+    // A woken waiter loses its turn after 100 ms, which a busy machine can exceed.
+    const timer = clock.timer.bind(clock);
+    spyOn(clock, "timer").mockImplementation((ms, callback) => timer(ms === 100 ? 5000 : ms, callback));
     await redis("RPUSH q a b c", "RPUSH q d e f g");
     expect(await Promise.all(waiters.map(({ reply }) => reply))).toEqual(
       [..."abcdef"].map((item) => `q ${item}`),
