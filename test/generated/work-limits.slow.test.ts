@@ -23,13 +23,17 @@ const SAMPLES = COMMAND_SAMPLES.filter(({ command }) => !DISRUPTIVE.test(command
 describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", (type, samples) => {
   describe.each([...SHAPES])("with %s elements", (shape) => {
     let isCreated = false;
-    /** Whether the keys may differ from their template. */
-    let isChanged = true;
+    /**
+     * The keys that may differ from their template. A copy writes many megabytes, so it waits until it is
+     * needed.
+     */
+    let changed = new Set<string>(KEYS);
 
-    async function prepare(client: RespClient): Promise<void> {
+    async function prepare(client: RespClient, keys: readonly string[]): Promise<void> {
+      if (!isCreated) changed = new Set(KEYS);
       const commands = [
         ...(isCreated ? [] : [["FLUSHALL"], ...heavyKey(type, shape, "{k}template")]),
-        ...(isChanged ? KEYS.map((key) => ["COPY", "{k}template", key, "REPLACE"]) : []),
+        ...keys.filter((key) => changed.delete(key)).map((key) => ["COPY", "{k}template", key, "REPLACE"]),
       ];
       // So many large writes may outrun the disk.
       const replies = await eventually("the node accepts the keys", 60_000, async () => {
@@ -37,7 +41,6 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         return !replies.some((reply) => reply.startsWith("-TRYAGAIN")) && replies;
       });
       expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
-      [isCreated, isChanged] = [true, false];
     }
 
     const relevant = samples.filter(
@@ -52,9 +55,12 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         if (row.group === "scripting") await client.pipeline(LOAD_SAMPLE_CODE);
         const excesses: string[] = [];
         for (const { change, words } of heavyCommands(sample, KEYS, shape)) {
-          await prepare(client);
+          // A command that names no key, such as SCAN, may use both.
+          const named = KEYS.filter((key) => words.includes(key));
+          const keys = named.length > 0 ? named : KEYS;
+          await prepare(client, keys);
           const { reply, stallMs, growthBytes } = await costOf(nodes, words, "impatient");
-          isChanged = isWrite && !reply?.startsWith("-");
+          if (isWrite && !reply?.startsWith("-")) for (const key of keys) changed.add(key);
           isCreated = !name.startsWith("flush");
           if (stallMs > STALL_MS_MAX) excesses.push(`${change}: ${Math.round(stallMs)} ms`);
           if (growthBytes > GROWTH_BYTES_MAX) excesses.push(`${change}: ${growthBytes} bytes`);

@@ -42,7 +42,7 @@ export async function costOf(
   times = 1,
   database?: string,
 ): Promise<CommandCost> {
-  const request = Buffer.concat(Array(times).fill(encode(words)));
+  const request = times === 1 ? encode(words) : Buffer.concat(Array(times).fill(encode(words)));
   const sender = await RespClient.connect(nodes[0]!.port);
   if (database !== undefined) await sender.call("SELECT", database);
   const client = sender.raw;

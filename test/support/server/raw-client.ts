@@ -63,7 +63,8 @@ export class RawClient {
   }
 
   write(bytes: string | Uint8Array): void {
-    this.#unsent = Buffer.concat([this.#unsent, Buffer.from(bytes as Uint8Array)]);
+    const copy = Buffer.from(bytes as Uint8Array);
+    this.#unsent = this.#unsent.length === 0 ? copy : Buffer.concat([this.#unsent, copy]);
     this.#writeUnsent();
   }
 
