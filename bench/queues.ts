@@ -4,7 +4,7 @@
  * - flotilla, redis: Sidekiq, Celery and RQ under faults, with the settings of docs/job-queues.md.
  * - pops: the rate of BRPOP with and without redelivery. `--baseline <checkout>` adds another version.
  *
- * It needs sidekiq, celery, rq, redis-server and redis-benchmark, which `.ci/run` installs.
+ * It needs sidekiq, celery, rq, redis-server and redis-benchmark, which `.ci/install.sh` installs.
  */
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";

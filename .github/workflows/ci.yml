@@ -4,7 +4,14 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
+    inputs:
+      script:
+        description: The script in .ci to run
+        type: choice
+        options: [run, nightly]
 
 permissions:
   contents: read
@@ -12,8 +19,8 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # .ci/run needs root and Debian's packages. The tests create namespaces and mount small disks, which needs --privileged.
+    timeout-minutes: 75
+    # The scripts need root and Debian's packages. The tests create namespaces and mount small disks, which needs --privileged.
     container:
       image: node:20-bookworm
       options: --privileged --init --shm-size 2g
@@ -28,4 +35,12 @@ jobs:
           init-shell: none
       - name: Let root use the clone, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash ".ci/$SCRIPT"
+        env:
+          SCRIPT: ${{ inputs.script || (github.event_name == 'schedule' && 'nightly') || 'run' }}
+      - name: Keep the timings and the logs
+        if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: tests
+          path: build/tests

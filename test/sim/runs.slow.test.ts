@@ -1,5 +1,5 @@
 /**
- * Tests of the simulator, and 100 random runs of it. `RUNS` and `SEED` in the
+ * Tests of the simulator, and 30 random runs of it. `RUNS` and `SEED` in the
  * environment select other runs. `bun run sim --runs N` uses all cores.
  */
 import { expect, test } from "bun:test";
@@ -9,7 +9,7 @@ import { runApart, runMany } from "./runs/many-runs.ts";
 import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "./runs/options.ts";
 import { type RunResult, simulate } from "./simulation.ts";
 
-const RUNS = Number(process.env.RUNS ?? 100);
+const RUNS = Number(process.env.RUNS ?? 30);
 
 /** Runs the simulator, and throws an error with the problem and the command that shows it. */
 async function run(options: SimulationOptions): Promise<RunResult> {

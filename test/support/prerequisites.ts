@@ -1,6 +1,6 @@
 /**
- * What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/run` installs
- * the programs.
+ * What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/install.sh`
+ * installs the programs.
  */
 import { RELEASES } from "../compatibility/earlier-release.ts";
 import { ROOT } from "../house/source-files.ts";
