@@ -5,14 +5,15 @@ import type { connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const startServer = serverPerTest();
 const keyOf = ({ key }: { readonly key: Uint8Array }): string => fromUtf8(key);
 
-const sources = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel < 3));
+const sources = await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel < 3));
 
 describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
   test("its library skips a long run of collections, and cannot read one", async () => {
@@ -32,8 +33,8 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
   }, 60_000);
 
   test("its nodes never receive a scan with types", async () => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
+    using data = await unpackReleased(commit, "three");
+    await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
     await nodes.start(main);
     const client = await nodes.connect();
     expect(await client.command<string>(["SET", "typed", "v"])).toBe("OK");

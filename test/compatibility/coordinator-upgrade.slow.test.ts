@@ -10,10 +10,11 @@ import type { Client } from "../../src/client/cluster-client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
 import { testSeed } from "../support/seed.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ACCOUNTS, ACROSS_CLUSTER, checkAcrossData, checkedBalances } from "./released-accounts.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const WAIT_MS_MAX = 30_000;
 const random = seededRandom(testSeed("coordinator upgrade"));
@@ -86,11 +87,11 @@ function overwriting(client: Client, prefix: string): Worker {
   });
 }
 
-test.each(await releasedSources(RELEASES.slice(3)))(
+test.each(await releasedNodes(RELEASES.slice(3)))(
   "$version: transactions across groups stay atomic with the coordinator on old and on new nodes",
   async ({ commit, main, root, featureLevel }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "across"), ACROSS_CLUSTER);
+    using data = await unpackReleased(commit, "across");
+    await using nodes = new ReleasedCluster(data.path, ACROSS_CLUSTER);
     await nodes.start(main);
     const released: { Client: typeof Client } = await import(join(root, "src/client/cluster-client.ts"));
     const client = await nodes.connect();

@@ -1,17 +1,16 @@
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
 import { diagnose } from "../../src/health/health.ts";
 import { eventually } from "../support/eventually.ts";
-import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
-test.each(await releasedSources())(
+test.each(await releasedNodes())(
   "doctor checks nodes of $version, and an upgraded node becomes ready among them",
   async ({ commit, main, featureLevel }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
+    using data = await unpackReleased(commit, "three");
+    await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
     await nodes.start(main);
     const client = await nodes.connect();
     const report = () =>
@@ -32,8 +31,8 @@ test.each(await releasedSources())(
 );
 
 test("doctor warns about upgraded nodes that have users but require no login", async () => {
-  using data = await unpackReleased("1c71804");
-  await using nodes = new ReleasedCluster(join(data.directory, "killed"), {
+  using data = await unpackReleased("1c71804", "killed");
+  await using nodes = new ReleasedCluster(data.path, {
     basePort: 17431,
     hasSecret: true,
   });

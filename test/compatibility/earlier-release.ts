@@ -1,9 +1,9 @@
 /** The released versions, and their source from the history of this repository. */
 import { afterAll } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
+import { sharedDirectory } from "../support/shared-directory.ts";
 
 export const RELEASES = [
   {
@@ -45,12 +45,11 @@ export const RELEASES = [
 
 export type Release = (typeof RELEASES)[number];
 
-export type ReleasedSource = Release & {
-  /** The root directory of the package. */
-  readonly root: string;
-  /** The entry file of a node. */
-  readonly main: string;
-};
+export type ReleasedSource = Release &
+  Disposable & {
+    /** The root directory of the package. */
+    readonly root: string;
+  };
 
 /** No test loads these, and they are a third of the files of a release. */
 const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
@@ -64,25 +63,25 @@ const REMOVAL_MS_MAX = 600_000;
 export async function releasedSources(releases: readonly Release[] = RELEASES): Promise<ReleasedSource[]> {
   const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
   afterAll(() => {
-    for (const { root } of sources) rmSync(root, { recursive: true });
+    for (const source of sources) source[Symbol.dispose]();
   }, REMOVAL_MS_MAX);
   return sources;
 }
 
 export async function unpack(release: Release): Promise<ReleasedSource | undefined> {
-  const { commit, nodeFile } = release;
-  const command = ["sh", "-c", 'git archive "$0" "$@"', commit, ...UNUSED_FILES];
-  const archive = Bun.spawnSync(command, { cwd: ROOT, stderr: "ignore" });
-  if (archive.exitCode !== 0) {
+  const { commit } = release;
+  if (!Bun.spawnSync(["sh", "-c", 'git cat-file -e "$0"', commit], { cwd: ROOT }).success) {
     console.log(`skips tests with the code of ${commit}: this clone does not have the commit`);
     return undefined;
   }
-  const root = mkdtempSync(join(tmpdir(), `flotilla-${commit}-`));
-  await new Bun.Archive(archive.stdout).extract(root);
-  symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
-  // Programs import the client library from the source, which saves a build.
-  const manifest = join(root, "package.json");
-  const exports = { ".": "./src/client/client.ts" };
-  writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), exports }));
-  return { ...release, root, main: join(root, nodeFile) };
+  const directory = await sharedDirectory(`source-${commit}`, async (root) => {
+    const archive = await Bun.$`git archive ${commit} ${UNUSED_FILES}`.cwd(ROOT).arrayBuffer();
+    await new Bun.Archive(archive).extract(root);
+    symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
+    // Programs import the client library from the source, which saves a build.
+    const manifest = join(root, "package.json");
+    const exports = { ".": "./src/client/client.ts" };
+    writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), exports }));
+  });
+  return { ...release, root: directory.path, [Symbol.dispose]: () => directory[Symbol.dispose]() };
 }

@@ -3,15 +3,15 @@
  * change and its groups split.
  */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { type Client, FlotillaError } from "../../src/client/client.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 import { restoredNode } from "./restored-node.ts";
 
 const WAIT_MS_MAX = 30_000;
@@ -57,12 +57,12 @@ class Appender {
   }
 }
 
-test.each(await releasedSources([RELEASES[2]]))(
+test.each(await releasedNodes([RELEASES[2]]))(
   "$version: old and new nodes lead in turn, split groups and serve a backup",
   async ({ commit, main }) => {
-    using data = await unpackReleased(commit);
+    using data = await unpackReleased(commit, "types");
     using backup = new TestStore();
-    await using nodes = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+    await using nodes = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
     await nodes.start(main);
     const client = await nodes.connect();
     const groups = async (): Promise<readonly number[]> => (await client.topology()).groups!;

@@ -1,20 +1,20 @@
 /** Leaderless keyspaces work while old and new nodes coordinate writes of the same keys. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 /** The client spreads concurrent requests over the replicas. */
 const KEYS = Array.from({ length: 12 }, (_, number) => `mixed:${number}`);
 const ROUNDS = 5;
 
-test.each(await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel >= 2)))(
+test.each(await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel >= 2)))(
   "registers, siblings and counters stay correct during an upgrade from $version",
   async ({ commit, main }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "killed"), {
+    using data = await unpackReleased(commit, "killed");
+    await using nodes = new ReleasedCluster(data.path, {
       basePort: 17431,
       hasSecret: true,
     });

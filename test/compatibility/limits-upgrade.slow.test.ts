@@ -1,13 +1,13 @@
 /** A cluster of version 0.5.0 evicts keys and continues scans while it is upgraded. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/client.ts";
 import { eventually } from "../support/eventually.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
 import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const WAIT_MS_MAX = 30_000;
 const KEYS = Array.from({ length: 600 }, (_, n) => `scanned:${n}`);
@@ -22,11 +22,11 @@ async function advance(client: Client, { cursor, seen }: Scan, count: number): P
   return { cursor: next, seen: [...seen, ...keys] };
 }
 
-test.each(await releasedSources([RELEASES[4]]))(
+test.each(await releasedNodes([RELEASES[4]]))(
   "$version: limits hold under old and new leaders, and no scan misses a key",
   async ({ commit, main }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "limits"), { basePort: LIMITS_PORT });
+    using data = await unpackReleased(commit, "limits");
+    await using nodes = new ReleasedCluster(data.path, { basePort: LIMITS_PORT });
     await nodes.start(main);
     const client = await nodes.connect();
     await client.batch(KEYS.map((key) => [key, "v"]));

@@ -4,9 +4,10 @@ import type { ClusterHistory } from "../../src/health/request-history.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
-test.each(await releasedSources([RELEASES[2]]))(
+test.each(await releasedNodes([RELEASES[2]]))(
   "$version: the history and the busiest keys name the old node as missing",
   async ({ main }) => {
     const cluster = await TestCluster.prepare({ shards: 1, http: true });

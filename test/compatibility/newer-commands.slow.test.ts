@@ -1,12 +1,12 @@
 /** Commands and options that version 0.3.0 lacks, in a cluster that is upgraded from it. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { TYPES_PORT } from "./released-collections.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const WAIT_MS_MAX = 30_000;
 /** The key has the value `old`, so none of these may change it. */
@@ -14,11 +14,11 @@ const UNMET = ["SET k new IFEQ x", "SET k new IFNE old GET EX 100", "DELEX k IFE
   (line) => line.split(" "),
 );
 
-test.each(await releasedSources([RELEASES[2]]))(
+test.each(await releasedNodes([RELEASES[2]]))(
   "$version: an older leader never ignores a condition on a value",
   async ({ commit, main }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+    using data = await unpackReleased(commit, "types");
+    await using nodes = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
     await nodes.start(main);
     await nodes.upgrade(0);
     const client = await nodes.connect();

@@ -1,12 +1,12 @@
 /** The commands and options of the feature `redis8`, in a cluster that is upgraded from version 0.4.0. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { TYPES_PORT } from "./released-collections.ts";
 import { unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const WAIT_MS_MAX = 30_000;
 const commandsOf = (...lines: string[]): string[][] => lines.map((line) => line.split(" "));
@@ -32,11 +32,11 @@ const OLDER = commandsOf(
   "XADD {k}s * ACKED DELREF",
 );
 
-test.each(await releasedSources([RELEASES[3]]))(
+test.each(await releasedNodes([RELEASES[3]]))(
   "$version: an older leader refuses the new commands, and MULTI does until every node is upgraded",
   async ({ commit, main }) => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+    using data = await unpackReleased(commit, "types");
+    await using nodes = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
     await nodes.start(main);
     await nodes.upgrade(0);
     const client = await nodes.connect();

@@ -8,6 +8,7 @@ import { systemClock } from "../../src/env/system-clock.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { preloading } from "../support/programs.ts";
 
 /** Preloaded into a process, it maps ports as its environment variable `PORTS` says. */
 export const MAP_PORTS = join(import.meta.dir, "map-ports.ts");
@@ -19,6 +20,8 @@ export class ReleasedCluster implements AsyncDisposable {
   readonly #flags: readonly string[];
   readonly #directory: string;
   #nodes: NodeProcess[] = [];
+  /** The program of each node that does not run today's code. */
+  readonly #mains = new WeakMap<NodeProcess, string | undefined>();
   readonly #clients: Client[] = [];
 
   /** `directory` holds the directories `n1`, `n2` and so on, which remember the ports from `basePort` on. */
@@ -41,10 +44,10 @@ export class ReleasedCluster implements AsyncDisposable {
     return [...this.#ports].map((pair) => pair.join("=")).join();
   }
 
-  /** Starts all nodes. `main` is their entry file, by default today's. */
+  /** Starts all nodes. `main` is their program, by default today's. */
   async start(main?: string): Promise<void> {
-    this.#nodes = this.#remembered.map((_, index) => this.#process(index, main));
-    await Promise.all(this.#nodes.map((node) => node.start()));
+    this.#nodes = this.#remembered.map((_, index) => this.#process(index));
+    await Promise.all(this.#nodes.map((node) => this.#start(node, main)));
   }
 
   /** Stops all nodes gracefully. */
@@ -61,19 +64,17 @@ export class ReleasedCluster implements AsyncDisposable {
 
   /** Kills a node, and starts it again with the same code. */
   async crash(index: number): Promise<void> {
-    await this.#nodes[index]!.kill();
-    await this.#nodes[index]!.start();
+    const node = this.#nodes[index]!;
+    await node.kill();
+    await node.start(this.#mains.get(node));
   }
 
-  /** Starts another node, which joins the cluster. `main` is its entry file, by default today's. */
+  /** Starts another node, which joins the cluster. `main` is its program, by default today's. */
   async join(main?: string): Promise<void> {
     const [port] = freePorts(1) as [number];
-    const node = this.#process(this.#nodes.length, main, port, [
-      "--join",
-      `127.0.0.1:${this.#remembered[0]}`,
-    ]);
+    const node = this.#process(this.#nodes.length, port, ["--join", `127.0.0.1:${this.#remembered[0]}`]);
     this.#nodes.push(node);
-    await node.start();
+    await this.#start(node, main);
   }
 
   /** `library` is the client class, by default today's. */
@@ -97,17 +98,18 @@ export class ReleasedCluster implements AsyncDisposable {
     await Promise.all(this.#nodes.map((node) => node.kill()));
   }
 
+  #start(node: NodeProcess, main?: string): Promise<void> {
+    this.#mains.set(node, main);
+    return node.start(main);
+  }
+
   #process(
     index: number,
-    main?: string,
     port: number = this.#remembered[index]!,
     more: readonly string[] = [],
   ): NodeProcess {
     const id = `n${index + 1}`;
-    // `$0` is Bun, `$1` today's entry file, and the node's flags follow.
-    const otherMain = main === undefined ? "" : `shift; set -- "${main}" "$@"; `;
-    const command = `${otherMain}PORTS=${this.ports} exec "$0" --preload "${MAP_PORTS}" "$@"`;
     const args = ["--data", join(this.#directory, id), ...this.#flags, ...more];
-    return new NodeProcess(id, port, args, ["sh", "-c", command]);
+    return new NodeProcess(id, port, args, ["env", `PORTS=${this.ports}`, ...preloading(MAP_PORTS)]);
   }
 }

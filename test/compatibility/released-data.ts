@@ -3,21 +3,29 @@
  * contents.
  */
 import { expect } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { sharedDirectory } from "../support/shared-directory.ts";
 
 /** When the keys named `later` expire. */
 export const LATER_MS = Date.UTC(2100, 0, 1);
 
-/** Unpacks the data of a release into a temporary directory, which `using` removes. */
-export async function unpackReleased(release: string): Promise<Disposable & { readonly directory: string }> {
-  const archive = readFileSync(join(import.meta.dir, "released", `data-${release}.tar.zst`));
+/** Copies one folder or file from the data of a release to a temporary place, which `using` removes. */
+export async function unpackReleased(
+  release: string,
+  item: string,
+): Promise<Disposable & { readonly path: string }> {
+  using all = await sharedDirectory(`data-${release}`, (directory) => {
+    const archive = readFileSync(join(import.meta.dir, "released", `data-${release}.tar.zst`));
+    return new Bun.Archive(Bun.zstdDecompressSync(archive)).extract(directory);
+  });
   const directory = mkdtempSync(join(tmpdir(), "flotilla-released-"));
-  await new Bun.Archive(Bun.zstdDecompressSync(archive)).extract(directory);
-  return { directory, [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
+  const path = join(directory, item);
+  cpSync(join(all.path, item), path, { recursive: true });
+  return { path, [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
 }
 
 /** The entries of the embedded store, in order. */

@@ -3,7 +3,6 @@
  * and the node that is killed; `ORDERS=all` tries every order.
  */
 import { describe, expect, test } from "bun:test";
-import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
@@ -14,10 +13,10 @@ import { assertLinearizable } from "../support/linearizability.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
-import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
 import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
 const CLIENTS = 6;
 /** Acknowledged writes between two steps. */
@@ -65,12 +64,12 @@ async function checkCollections(port: number, areAvailable: boolean): Promise<vo
   }
 }
 
-describe.each(await releasedSources())("$version", ({ commit, main, version, featureLevel }) => {
+describe.each(await releasedNodes())("$version", ({ commit, main, version, featureLevel }) => {
   test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(
     "is upgraded under load in the order $names, and a node is killed in between",
     async ({ order }) => {
-      using data = await unpackReleased(commit);
-      await using nodes = new ReleasedCluster(join(data.directory, "three"));
+      using data = await unpackReleased(commit, "three");
+      await using nodes = new ReleasedCluster(data.path);
       await nodes.start(main);
       using first = await RespClient.connect(nodes.portOf(0));
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
@@ -118,8 +117,8 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
   );
 
   test("a new node joins its cluster, and once all are upgraded, no old one can", async () => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "three"));
+    using data = await unpackReleased(commit, "three");
+    await using nodes = new ReleasedCluster(data.path);
     await nodes.start(main);
     await nodes.join();
     const client = await nodes.connect();

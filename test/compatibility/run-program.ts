@@ -36,7 +36,10 @@ export async function runProgram(
       timeout: PROGRAM_MS_MAX,
     });
     const errors = await child.stderr.text();
-    return { code: await child.exited, errors };
+    const code = await child.exited;
+    if (child.signalCode === "SIGTERM")
+      throw new Error(`${name} ${args.join(" ")} did not end within ${PROGRAM_MS_MAX} ms\n${errors}`);
+    return { code, errors };
   } finally {
     rmSync(project, { recursive: true });
   }

@@ -8,9 +8,10 @@ import { cli } from "../support/cli.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
+import { releasedNodes } from "./released-nodes.ts";
 
-describe.each(await releasedSources([RELEASES[1]]))("$version", ({ main }) => {
+describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
   test.each([[["auth", "tls"]], [["auth"]], [[]]])(
     "a joining node inherits %j",
     async (requires: readonly string[]) => {
@@ -20,10 +21,9 @@ describe.each(await releasedSources([RELEASES[1]]))("$version", ({ main }) => {
         nodes: 1,
         shards: 1,
         flags: [...tlsFlags(certificates, "n1"), ...requires.map((name) => `--require-${name}`)],
-        wrappers: { n1: ["sh", "-c", `shift; exec "$0" "${main}" "$@"`] },
       });
       try {
-        await cluster.node("n1").start();
+        await cluster.node("n1").start(main);
         await eventually("admin exists", 20_000, async () =>
           (await cluster.connect({ tls })).setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
         );

@@ -1,6 +1,5 @@
 /** Today's code opens everything that released versions stored, changes it, and opens it again. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { restorePrefix } from "../../src/backup/prefix/restore-prefix.ts";
 import { DirectoryStore } from "../../src/backup/store/directory-store.ts";
 import { connect } from "../../src/client/client.ts";
@@ -29,8 +28,8 @@ function entriesOf(store: Store, now: number): [string, string][] {
 }
 
 test.each(COMMITS)("an embedded store of %s", async (release) => {
-  using data = await unpackReleased(release);
-  const directory = join(data.directory, "engine");
+  using data = await unpackReleased(release, "engine");
+  const directory = data.path;
   const expected = engineEntries();
   const store = await open(directory);
   expect(entriesOf(store, LATER_MS - 1)).toEqual(expected);
@@ -48,8 +47,8 @@ test.each(COMMITS)("an embedded store of %s", async (release) => {
 });
 
 test.each(COMMITS)("a single node of %s, at another port", async (release) => {
-  using data = await unpackReleased(release);
-  const node = new NodeProcess("n1", freePorts(1)[0]!, ["--data", join(data.directory, "one/n1")]);
+  using data = await unpackReleased(release, "one/n1");
+  const node = new NodeProcess("n1", freePorts(1)[0]!, ["--data", data.path]);
   for (const start of [0, 1]) {
     await node.start();
     const client = await connect({ addresses: [node.address] });
@@ -61,10 +60,10 @@ test.each(COMMITS)("a single node of %s, at another port", async (release) => {
 });
 
 test("a backup of what 0.2.0 stored can be restored", async () => {
-  using data = await unpackReleased("1c71804");
+  using data = await unpackReleased("1c71804", "one/n1");
   using store = new TestStore();
   await using cleanup = new AsyncDisposableStack();
-  const original = new NodeProcess("n1", freePorts(1)[0]!, ["--data", join(data.directory, "one/n1")]);
+  const original = new NodeProcess("n1", freePorts(1)[0]!, ["--data", data.path]);
   cleanup.defer(async () => void (await original.kill()));
   await original.start();
   const client = cleanup.adopt(await connect(original.address), (each) => each.close());
@@ -77,8 +76,8 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
 test.each(COMMITS.slice(2))(
   "a backup of %s with archived changes and a split can be restored",
   async (release) => {
-    using data = await unpackReleased(release);
-    await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup")));
+    using data = await unpackReleased(release, "backup");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkCollectionData(copy.client);
   },
   60_000,
@@ -87,8 +86,8 @@ test.each(COMMITS.slice(2))(
 test.each(COMMITS.slice(2))(
   "the keys of that backup of %s can be put back into a cluster in use",
   async (release) => {
-    using data = await unpackReleased(release);
-    const store = new DirectoryStore(join(data.directory, "backup"));
+    using data = await unpackReleased(release, "backup");
+    const store = new DirectoryStore(data.path);
     await using copy = await restoredNode(store);
     await copy.client.command(["FLUSHDB"]);
     const options = { keyspace: "default", prefix: utf8(""), untilMs: undefined, confirm: () => true };
@@ -99,8 +98,8 @@ test.each(COMMITS.slice(2))(
 );
 
 test.each(COMMITS)("a cluster of %s", async (release) => {
-  using data = await unpackReleased(release);
-  await using cluster = new ReleasedCluster(join(data.directory, "three"));
+  using data = await unpackReleased(release, "three");
+  await using cluster = new ReleasedCluster(data.path);
   for (const start of [0, 1]) {
     await cluster.start();
     const client = await cluster.connect();
@@ -113,8 +112,8 @@ test.each(COMMITS)("a cluster of %s", async (release) => {
 test.each(COMMITS.slice(1))(
   "a killed cluster of %s with leaderless keyspaces, databases and a user",
   async (release) => {
-    using data = await unpackReleased(release);
-    await using cluster = new ReleasedCluster(join(data.directory, "killed"), {
+    using data = await unpackReleased(release, "killed");
+    await using cluster = new ReleasedCluster(data.path, {
       basePort: 17431,
       hasSecret: true,
     });
@@ -157,8 +156,8 @@ test.each(COMMITS.slice(1))(
 test.each(COMMITS.slice(2))(
   "a killed cluster of %s with collections, a function and two groups",
   async (release) => {
-    using data = await unpackReleased(release);
-    await using cluster = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+    using data = await unpackReleased(release, "types");
+    await using cluster = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
     for (const start of [1, 2]) {
       await cluster.start();
       const client = await cluster.connect();
@@ -174,8 +173,8 @@ test.each(COMMITS.slice(2))(
 test.each(COMMITS.slice(3))(
   "a cluster of %s with four groups and four replicas, killed during transfers across groups",
   async (release) => {
-    using data = await unpackReleased(release);
-    await using cluster = new ReleasedCluster(join(data.directory, "across"), ACROSS_CLUSTER);
+    using data = await unpackReleased(release, "across");
+    await using cluster = new ReleasedCluster(data.path, ACROSS_CLUSTER);
     for (const start of [1, 2]) {
       await cluster.start();
       const client = await cluster.connect();
@@ -191,8 +190,8 @@ test.each(COMMITS.slice(3))(
 test.each(COMMITS.slice(3))(
   "a backup of %s with archived transfers across groups can be restored",
   async (release) => {
-    using data = await unpackReleased(release);
-    await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-across")));
+    using data = await unpackReleased(release, "backup-across");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkAcrossData(copy.client);
   },
   60_000,
@@ -201,9 +200,9 @@ test.each(COMMITS.slice(3))(
 test.each(COMMITS.slice(3))(
   "an export of %s with deadlines of fields can be imported",
   async (release) => {
-    using data = await unpackReleased(release);
+    using data = await unpackReleased(release, "export.jsonl");
     await withCluster({ nodes: 1 }, async (cluster) => {
-      expect(await cli(cluster.addresses(), "import", join(data.directory, "export.jsonl"))).toMatchObject({
+      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({
         code: 0,
       });
       await checkAcrossData(await cluster.connect());
@@ -213,8 +212,8 @@ test.each(COMMITS.slice(3))(
 );
 
 test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and their counters", async () => {
-  using data = await unpackReleased("6c03f0f");
-  await using cluster = new ReleasedCluster(join(data.directory, "limits"), { basePort: LIMITS_PORT });
+  using data = await unpackReleased("6c03f0f", "limits");
+  await using cluster = new ReleasedCluster(data.path, { basePort: LIMITS_PORT });
   for (const _ of [1, 2]) {
     await cluster.start();
     const client = await cluster.connect();
@@ -225,7 +224,7 @@ test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and t
 }, 120_000);
 
 test("a backup of 0.5.0 with size limits can be restored", async () => {
-  using data = await unpackReleased("6c03f0f");
-  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-limits")));
+  using data = await unpackReleased("6c03f0f", "backup-limits");
+  await using copy = await restoredNode(new DirectoryStore(data.path));
   await checkLimitedData(copy.client);
 }, 120_000);

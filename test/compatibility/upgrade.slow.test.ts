@@ -10,9 +10,10 @@ import { eventually } from "../support/eventually.ts";
 import { endOfReply } from "../support/server/random/replies.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { RELEASES, releasedSources } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, unpackReleased } from "./released-data.ts";
+import { releasedNodes } from "./released-nodes.ts";
 import { runProgram } from "./run-program.ts";
 
 const SUCCESS = { code: 0, errors: "" };
@@ -37,10 +38,10 @@ function withoutErrorText(reply: string): string {
   return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
 }
 
-describe.each(await releasedSources())("$version", ({ commit, root, main, redisCasesFile, featureLevel }) => {
+describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCasesFile, featureLevel }) => {
   test("it opens an embedded store that today's code has changed", async () => {
-    using data = await unpackReleased(commit);
-    const directory = join(data.directory, "engine");
+    using data = await unpackReleased(commit, "engine");
+    const directory = data.path;
     const store = await open(directory);
     await store.put(Buffer.from("z"), Buffer.from("new"));
     await store.compact();
@@ -83,8 +84,8 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
   );
 
   test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {
-    using data = await unpackReleased(commit);
-    await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
+    using data = await unpackReleased(commit, "three");
+    await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
     const runClient = async (library: string, prefix: string) => {
       for (const program of CLIENT_PROGRAMS.slice(0, featureLevel)) {
         expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);

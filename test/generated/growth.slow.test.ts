@@ -6,6 +6,7 @@
 import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { preloading } from "../support/programs.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -42,7 +43,7 @@ const cluster = sharedCluster({
     ...["--request-timeout-ms", String(TIMEOUT_MS)],
     ...["--command-cpu-ms", "60000", "--script-cpu-ms", "60000"],
   ],
-  wrappers: { n1: ["sh", "-c", 'bun=$1; shift; exec "$bun" --preload "$0" "$@"', COLLECTOR] },
+  wrappers: { n1: preloading(COLLECTOR) },
 });
 
 const range = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
+import { extname } from "node:path";
 import type { Subprocess } from "bun";
 import { assert } from "../../src/lib/assert.ts";
 import { within } from "./eventually.ts";
-import { commandOf, sourceOf } from "./programs.ts";
+import { commandOf } from "./programs.ts";
 
 /**
  * Longest time until a node serves, and until it is gone after SIGTERM. Both leave room for a busy machine.
@@ -88,15 +89,14 @@ export class NodeProcess {
 
   /**
    * Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`:
-   * another entry point.
+   * another entry file, or an executable, whose name has no extension.
    */
   async start(main?: string): Promise<void> {
     assert(!this.isRunning, `${this.id} is not running yet`);
     this.#startedAtMs = performance.now();
     this.#note(`--- ${this.id} starts`);
-    // A wrapper may pass options to Bun.
-    const isUsual = main === undefined && this.#wrapper.length === 0;
-    const program = isUsual ? commandOf("node") : [process.execPath, main ?? sourceOf("node")];
+    const program =
+      main === undefined ? commandOf("node") : extname(main) ? [process.execPath, main] : [main];
     const child = Bun.spawn([...this.#wrapper, ...program, ...this.#arguments], {
       stdin: "pipe",
       stdout: "pipe",

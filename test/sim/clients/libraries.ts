@@ -1,5 +1,4 @@
 /** The versions of the client library that simulated clients can use. */
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "../../../src/client/cluster-client.ts";
 import { FlotillaError } from "../../../src/client/errors.ts";
@@ -17,15 +16,11 @@ const loaded = new Map<string, Library>();
 /** Loads the library of a release from the history of this repository, once per process. */
 export async function releasedLibrary(version: string): Promise<Library> {
   if (loaded.has(version)) return loaded.get(version)!;
-  const source = await unpack(RELEASES.find((release) => release.version === version)!);
+  using source = await unpack(RELEASES.find((release) => release.version === version)!);
   if (source === undefined)
     throw new Error(`cannot load the client library ${version}: this clone lacks its commit`);
-  try {
-    const { Client } = await import(join(source.root, "src/client/cluster-client.ts"));
-    const { FlotillaError } = await import(join(source.root, "src/client/client.ts"));
-    loaded.set(version, { Client, FlotillaError });
-    return { Client, FlotillaError };
-  } finally {
-    rmSync(source.root, { recursive: true });
-  }
+  const { Client } = await import(join(source.root, "src/client/cluster-client.ts"));
+  const { FlotillaError } = await import(join(source.root, "src/client/client.ts"));
+  loaded.set(version, { Client, FlotillaError });
+  return { Client, FlotillaError };
 }
