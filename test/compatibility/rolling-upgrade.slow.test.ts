@@ -19,6 +19,8 @@ import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
 const CLIENTS = 6;
+/** Keeps the clients from using all processor time while a node restarts. */
+const PAUSE_MS_MAX = 20;
 /** Acknowledged writes between two steps. */
 const WRITES = 100;
 /** Longest wait for a condition on a busy machine. */
@@ -73,7 +75,11 @@ describe.each(await releasedNodes())("$version", ({ commit, main, version, featu
       await nodes.start(main);
       using first = await RespClient.connect(nodes.portOf(0));
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
-      const workload = startWorkload(clients, { seed: random.below(2 ** 31), prefix: "load" });
+      const workload = startWorkload(clients, {
+        seed: random.below(2 ** 31),
+        prefix: "load",
+        pauseMsMax: PAUSE_MS_MAX,
+      });
       const progress = () => {
         const goal = workload.acknowledged + WRITES;
         return eventually("writes are acknowledged", WAIT_MS_MAX, () => workload.acknowledged >= goal);
