@@ -4,7 +4,7 @@
  */
 import { join, relative } from "node:path";
 
-export const PROGRAMS = ["node", "cli"] as const;
+export const PROGRAMS = ["node", "cli", "flotilla"] as const;
 type Program = (typeof PROGRAMS)[number];
 
 /** The runner's temporary directory, which holds the executables. A plain `bun test` has none. */
