@@ -29,7 +29,8 @@ const OF_CLIENTS = {
     "The request uses keys of several shards where that is not allowed, as with `--redirect moved`. Give " +
     "the keys the same `{hash tag}`.",
   SHUTTING_DOWN: "The node is stopping. Use another node.",
-  READ_ONLY: "The node's disk is full, or the node can open no more files. The node still serves reads.",
+  READ_ONLY:
+    "The node's disk is full, or the node can open no more files. The node still serves reads, unless the disks of all replicas are full.",
   INTERNAL:
     "The node failed unexpectedly. Its log has the cause. A client also reports an error number that it " +
     "does not know as `INTERNAL`.",
@@ -92,8 +93,8 @@ const OF_REDIS: Readonly<Record<string, string>> = {
     "slow. Nothing was done, so try again.",
   TRYAGAIN: "Too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
-    "The write may have been applied, in whole or in part, or may still be applied. Read the keys before " +
-    "you repeat the write. Redis has no such error.",
+    "The write may have been applied, in whole or in part, or may still be applied. Repeat the write " +
+    "only if running it twice is harmless. Redis has no such error.",
   OOM: "The database is at its [size limit](../redis.md#caches-and-size-limits). Nothing was done.",
   MISCONF: "A disk is full, and the write was refused. A single node still serves reads.",
   READONLY:
