@@ -80,6 +80,8 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     await node.start();
     started = node;
     log.info("sized to the limits of this process", sizes);
+    if (config.compression !== undefined)
+      log.info("compression of new data files", { method: config.compression.join() });
     const { id, dataDirectory: data } = config;
     log.print(servingLine(config), { event: "serves", id, address: addressOf(config), data });
     const explaining = explainWaiting(node, log, config, parsed.stopWithStdin);

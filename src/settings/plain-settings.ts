@@ -171,7 +171,8 @@ export const STORAGE_SETTINGS = {
     ),
     help: "how this node compresses the data files that it writes: none, zstd, or a list with one method for each level of the storage engine",
     details:
-      "Use `zstd` (Zstandard) if disk space is scarce, if the disk is slow, or if the data is much larger than the memory.\n\n" +
+      "Use `zstd` (Zstandard) if disk space is scarce, if the disk is slow, or if the data is much larger than the memory. " +
+      "A node with this setting logs `compression of new data files` when it starts.\n\n" +
       "A change applies only to new data files. Existing files keep their format until a compaction rewrites them, and files with data that never changes may keep it forever. " +
       "A node reads both formats whatever the setting is. Earlier releases can read compressed files too, so compression adds no obstacle to a downgrade.\n\n" +
       "The setting does not affect the Raft log, backups, the data that nodes send to each other, or what counts toward the size limit of a keyspace.\n\n" +

@@ -91,6 +91,7 @@ test(
   () =>
     withCluster({ nodes: 1, shards: 1, flags: ["--compression", "zstd"] }, async (cluster) => {
       await fill(cluster);
+      expect(cluster.node("n1").lines.join("\n")).toMatch(/compression of new data files.*zstd/);
       const node = await restart(cluster, "n1");
       for (const store of STORES) expect(tableBytes(node, store)).toBeWithin(1, DATA_BYTES / 10);
       await expectAllKeys(cluster);
