@@ -63,7 +63,7 @@ Each command has one of three states:
 - **No effect.** The command replies \`OK\` and does nothing, so that tools that send it keep working.
 - **Refused.** The command replies with an error.
 
-Redis 7.2 is the model for replies and error texts. For [newer commands](#newer-commands), the model is Redis 8.8, or Valkey 9.1 if only Valkey has the command.
+Redis 7.2 is the model for replies and error texts. For commands that Redis 7.2 lacks, such as \`HEXPIRE\` and the [newer commands](#newer-commands), the model is Redis 8.8, or Valkey 9.1 if only Valkey has the command.
 
 Some differences apply to many commands, and are not repeated here:
 

@@ -67,7 +67,7 @@ You can set each value in three ways. A flag overrides an environment variable, 
 | environment variable | \`${variableOf("log-level")}=debug\` |
 | key in the settings file | \`log-level = "debug"\` |
 
-- The settings file is in TOML. Name the file with \`--config\` or with \`${variableOf("config")}\`.
+- The settings file is in TOML, and its keys may have underscores instead of hyphens. Name the file with \`--config\` or with \`${variableOf("config")}\`.
 - A _switch_ is a flag without a value, such as \`--require-auth\`. In a variable or in the file, give a switch the value \`true\` or \`false\`.
 - Separate the items of a list with commas. In the file, you can also write a list as an array.
 - An empty variable counts as not set.

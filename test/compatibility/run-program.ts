@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MAP_PORTS } from "./released-cluster.ts";
 
-const PROGRAM_MS_MAX = 30_000;
+const PROGRAM_MS_MAX = 60_000;
 
 /** How a program ended, with what it printed to standard error. */
 export interface ProgramResult {

@@ -25,6 +25,8 @@ export const CONFIG_COMMAND: CommandRow = {
       differences: [
         "If the connection's database has a size limit, `maxmemory` and `maxmemory-policy` report that " +
           "limit.",
+        "After `CONFIG SET` has accepted a setting without effect, `CONFIG GET` returns the new value. " +
+          "So the reply does not prove that a setting such as `maxmemory` or `appendonly` is in force.",
       ],
       syntax: "pattern:pattern ...",
       run: get,

@@ -138,6 +138,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         flags: ["readonly"],
         keys: [keyAt(2, "RO")],
         summary: "Returns the size of a key and its value in bytes. For a collection, it is an estimate.",
+        differences: ["The size includes no overhead, so it is smaller than in Redis for a short value."],
         syntax: "key [SAMPLES count:integer]",
         execute: (transaction, args, reply) => {
           checkSamples(args);
