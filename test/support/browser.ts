@@ -6,6 +6,24 @@ import { eventually } from "./eventually.ts";
 export const CHROMIUM = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
 
 const WAIT_MS_MAX = 20_000;
+/** With these features, each new profile starts processes for an address bar and a spare page. */
+const COSTLY_FEATURES = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess"];
+/**
+ * These features use the network, or delay input after a navigation. Playwright disables them too, but
+ * Chromium reads only the last list.
+ */
+const DISTURBING_FEATURES = [
+  "AimEnabled",
+  "HttpsFirstBalancedModeAutoEnable",
+  "HttpsUpgrades",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PaintHolding",
+  "PreconnectToSearch",
+];
+const FLAGS = ["--disable-gpu", `--disable-features=${[...COSTLY_FEATURES, ...DISTURBING_FEATURES].join()}`];
 
 type Visit = (url: string, body: (page: Page) => Promise<void>, width?: number) => Promise<void>;
 
@@ -18,7 +36,7 @@ export function sharedBrowser(): Visit {
   let browser: Browser | undefined;
   afterAll(() => browser?.close());
   return async (url, body, width = 1280) => {
-    browser ??= await chromium.launch({ executablePath: CHROMIUM! });
+    browser ??= await chromium.launch({ executablePath: CHROMIUM!, args: FLAGS });
     const page = await browser.newPage({ viewport: { width, height: 900 } });
     const faults: string[] = [];
     page.setDefaultTimeout(WAIT_MS_MAX);
