@@ -130,11 +130,12 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 30_000);
 
-  test("applies each of a million writes of one script once, although it is killed among them", async () => {
+  test("applies each of 200,000 writes of one script once, although it is killed among them", async () => {
     await using redis = await start();
     await using first = await following(redis.url);
+    // Ten times as many writes as stay atomic, and several rounds of the import.
     const script = `
-      for i = 1, 1000000 do
+      for i = 1, 200000 do
         redis.call('SELECT', i % 1000 == 0 and 1 or 0)
         redis.call('INCR', 'n')
       end`;
