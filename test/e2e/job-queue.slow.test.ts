@@ -1,6 +1,7 @@
 /** The BullMQ programs of `examples/job-queue`, on nodes that are killed. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { Worker } from "bullmq";
 import { Redis } from "ioredis";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -38,13 +39,13 @@ async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
   const isBehind = ({ node, entries }: { node: string; entries: number | null }): boolean =>
     node === id && (entries === null || entries > LAG_MAX);
   const follows = async () => !(await cluster.untilServing()).shards.some(({ lag }) => lag.some(isBehind));
-  await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 200);
+  await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 500);
 }
 
 // With 8 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
 // coordinator.
 test.each([
-  { nodes: 3, groups: 1, round: 2500 },
+  { nodes: 3, groups: 1, round: 500 },
   { nodes: 6, groups: 8, round: 100 },
 ])(
   "every acknowledged job completes while each of $nodes nodes is killed in turn",
@@ -91,9 +92,15 @@ test.each([
 
       const expected = numbers(1, jobs).flatMap(jobsOf).sort();
       const redis = new Redis(cluster.nodes[0]!.port);
+      // This worker takes no jobs. It runs BullMQ's search for stalled jobs, which the others run only every
+      // 30 seconds.
+      const connection = { port: cluster.nodes[0]!.port };
+      const checker = new Worker("numbers", null, { connection, autorun: false, stalledInterval: 2000 });
       try {
+        await redis.del(`${PREFIX}:stalled-check`);
+        await checker.startStalledCheckTimer();
         const isDone = async () => (await redis.zcard(`${PREFIX}:completed`)) === expected.length;
-        await eventually("all jobs have completed", STALLED_MS_MAX, isDone, 200);
+        await eventually("all jobs have completed", STALLED_MS_MAX, isDone, 500);
         const ids = await redis.zrange(`${PREFIX}:completed`, "0", "-1");
         const stored = ids.map(async (id) => `${id} ${await redis.hget(`${PREFIX}:${id}`, "returnvalue")}`);
         expect((await Promise.all(stored)).sort()).toEqual(expected);
@@ -105,6 +112,7 @@ test.each([
           results.lines().includes(jobsOf(jobs)[2]!),
         );
       } finally {
+        await checker.close();
         redis.disconnect();
       }
     });
