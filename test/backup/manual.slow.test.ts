@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { TestStore } from "../support/backups.ts";
-import { CLI } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { documented } from "../support/deploy/image.ts";
 import { eventually } from "../support/eventually.ts";
+import { commandOf } from "../support/programs.ts";
 
 const linesWith = (text: string): string[] => documented(text, "backup.md").trim().split("\n");
 
@@ -20,7 +20,7 @@ test(
       const node = cluster.node("n1");
       const started: CommandProcess[] = [];
       const start = (line: string, user = "backup"): CommandProcess => {
-        const program = `exec env FLOTILLA_PASSWORD=any ${process.execPath} ${CLI} --addr ${node.address} --user ${user}`;
+        const program = `exec env FLOTILLA_PASSWORD=any ${commandOf("cli").join(" ")} --addr ${node.address} --user ${user}`;
         started.push(new CommandProcess(["sh", "-c", line.replace("flotilla", program)], store.location));
         return started.at(-1)!;
       };

@@ -18,11 +18,12 @@ import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { stagingName } from "../../src/transfer/import/staging-key.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
-import { CLI, cli } from "../support/cli.ts";
+import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
+import { commandOf } from "../support/programs.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
 import { testSeed } from "../support/seed.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
@@ -873,7 +874,7 @@ test("a watch sees the restored keys as writes", async () => {
   ]);
   await takeBackup(client, store);
   await client.command(["FLUSHDB"]);
-  const command = [process.execPath, CLI, "--addr", node.addresses.join(), "--json", "watch", "--initial"];
+  const command = [...commandOf("cli"), "--addr", node.addresses.join(), "--json", "watch", "--initial"];
   const watch = new CommandProcess(command, store.location);
   await using _killing = { [Symbol.asyncDispose]: () => watch.kill() };
   await watch.says(/"ready"/);
@@ -888,15 +889,7 @@ test.skipIf(!canMount())("a full temporary directory ends the command before it 
   await takeBackup(node.client, store);
   await node.client.command(["FLUSHDB"]);
   const small = join(store.location, "small");
-  const program = [
-    "env",
-    `TMPDIR=${small}`,
-    process.execPath,
-    CLI,
-    "--addr",
-    node.addresses.join(),
-    "--json",
-  ];
+  const program = ["env", `TMPDIR=${small}`, ...commandOf("cli"), "--addr", node.addresses.join(), "--json"];
   const args = ["restore", ".", "--prefix", "k", "--yes"];
   const command = new CommandProcess(
     [...onSmallDisk(small, 1024 * 1024), ...program, ...args],
@@ -940,8 +933,10 @@ test("a second run completes an interrupted one across a failover, and a large k
       untilMs: (await findBackup(store)).fromMs,
     });
     const lengths = new Set<number>();
-    while (Bun.peek.status(restoring) === "pending")
+    while (Bun.peek.status(restoring) === "pending") {
       lengths.add(await client.command<number>(["LLEN", "list"]));
+      await Bun.sleep(5);
+    }
     await restoring;
     expect([...lengths.add(await client.command<number>(["LLEN", "list"]))]).toEqual([1, 18_000]);
     expect(await client.command<number>(["DBSIZE"])).toBe(count + 1);

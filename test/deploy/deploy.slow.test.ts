@@ -21,6 +21,8 @@ import { type Pod, probe, startPod } from "../support/deploy/pods.ts";
 import { eventually } from "../support/eventually.ts";
 
 const WAIT_MS = 25_000;
+/** The interval of checks that start a process. */
+const POLL_MS = 250;
 const TEST_MS = 180_000;
 const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
 const CREATE_BACKUP_USER = /flotilla user set backup .*/.exec(documented("user set backup", "backup.md"))![0];
@@ -221,8 +223,11 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await http.kill();
 
     await recreate(3);
-    await eventually("the fourth pod leads a shard", WAIT_MS, async () =>
-      (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),
+    await eventually(
+      "the fourth pod leads a shard",
+      WAIT_MS,
+      async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),
+      POLL_MS,
     );
     await advance(counters);
     for (const { process } of counters) await process.stdin.end();
@@ -234,8 +239,11 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     writeFileSync(join(network.volume("ids"), "flotilla-1"), "flotilla-1b");
     await recreate(1);
     await inside.run("flotilla replace flotilla-1 flotilla-1b");
-    await eventually("the replacement leads a shard", WAIT_MS, async () =>
-      (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-1b"'),
+    await eventually(
+      "the replacement leads a shard",
+      WAIT_MS,
+      async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-1b"'),
+      POLL_MS,
     );
     routeTo([pods[1]!]);
     expect(
@@ -297,7 +305,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
 });
 
 function succeeds(container: Container, script: string): Promise<string> {
-  return eventually(script, WAIT_MS, () => container.run(script));
+  return eventually(script, WAIT_MS, () => container.run(script), POLL_MS);
 }
 
 function helper(name: string, ...args: string[]): string[] {

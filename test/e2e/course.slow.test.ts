@@ -71,7 +71,7 @@ async function check(shell: ShellSession, { command, output }: ShownCommand, var
     if (isShown(actual.replaceAll("the system group: ", "shard 0: "), output, varies)) return true;
     throw new Error(`$ ${command}\n${actual}\nbut the page shows:\n${output}`);
   };
-  await (ONLY_LOOKS.test(command) ? eventually(command, SETTLE_MS_MAX, attempt) : attempt());
+  await (ONLY_LOOKS.test(command) ? eventually(command, SETTLE_MS_MAX, attempt, 500) : attempt());
 }
 
 /** The block names a file, and replaces one of its lines. */

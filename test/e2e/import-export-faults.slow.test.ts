@@ -11,10 +11,11 @@ import type { OutputFormat } from "../../src/transfer/export/output.ts";
 import { importItems } from "../../src/transfer/import/import.ts";
 import { ImportTally } from "../../src/transfer/import/import-tally.ts";
 import type { Collection, KeyItem, Value } from "../../src/transfer/items.ts";
-import { CLI, cli } from "../support/cli.ts";
+import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
+import { commandOf } from "../support/programs.ts";
 import { canMount, onSmallDisk } from "../support/small-disk.ts";
 import { testJob } from "../support/test-job.ts";
 
@@ -166,7 +167,7 @@ test(
       const client = await cluster.connect();
       const start = (args: string[], wrapper: string[] = []) =>
         new CommandProcess(
-          [...wrapper, process.execPath, CLI, "--addr", cluster.addresses()[0]!, ...args],
+          [...wrapper, ...commandOf("cli"), "--addr", cluster.addresses()[0]!, ...args],
           directory,
         );
       const keys = async () => (await client.command<string[]>(["KEYS", "*"])).join();

@@ -8,6 +8,7 @@ import { cli } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { commandOf } from "../support/programs.ts";
 
 const SOURCES = join(import.meta.dir, "../../src/bin");
 const WAIT_MS = 15_000;
@@ -24,7 +25,8 @@ afterEach(async () => {
 });
 
 function start(file: "node.ts" | "cluster.ts", args: readonly string[]): CommandProcess {
-  const started = new CommandProcess([process.execPath, join(SOURCES, file), ...args], directory);
+  const program = file === "node.ts" ? commandOf("node") : [process.execPath, join(SOURCES, file)];
+  const started = new CommandProcess([...program, ...args], directory);
   running.push(started);
   return started;
 }

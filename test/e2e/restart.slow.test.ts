@@ -11,8 +11,8 @@ import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { commandOf } from "../support/programs.ts";
 
-const SOURCES = join(import.meta.dir, "../../src/bin");
 const WAIT_MS = 20_000;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-restart-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -22,8 +22,9 @@ afterEach(async () => {
   for (const started of running.splice(0)) await started.kill();
 });
 
-function start(file: "node.ts" | "cluster.ts", ...args: string[]): CommandProcess {
-  const started = new CommandProcess([process.execPath, join(SOURCES, file), ...args], directory);
+function start(command: "node" | "start", ...args: string[]): CommandProcess {
+  const program = command === "node" ? commandOf("node") : [...commandOf("flotilla"), command];
+  const started = new CommandProcess([...program, ...args], directory);
   running.push(started);
   return started;
 }
@@ -37,21 +38,11 @@ const addressOf = (port: number): string => `127.0.0.1:${port}`;
 
 test("a node comes back where it was, and a new port is remembered", async () => {
   const [port, other] = freePorts(2) as [number, number];
-  const first = start(
-    "node.ts",
-    "--id",
-    "n1",
-    "--port",
-    String(port),
-    "--data",
-    "alone",
-    "--label",
-    "zone=x",
-  );
+  const first = start("node", "--id", "n1", "--port", String(port), "--data", "alone", "--label", "zone=x");
   await first.says(/^ready/m);
   await stop(first);
   for (const flags of [[], ["--port", String(other)], []]) {
-    const again = start("node.ts", "--data", "alone", ...flags);
+    const again = start("node", "--data", "alone", ...flags);
     await again.says(/^ready/m);
     const expected =
       flags.length === 0 && !running.some(({ out }) => out.includes(addressOf(other))) ? port : other;
@@ -62,7 +53,7 @@ test("a node comes back where it was, and a new port is remembered", async () =>
     });
     await stop(again);
   }
-  const joins = start("node.ts", "--data", "alone", "--join", "127.0.0.1:9");
+  const joins = start("node", "--data", "alone", "--join", "127.0.0.1:9");
   expect(await joins.exitCode()).toBe(1);
   expect(joins.err).toContain("belongs to a cluster of its own, not to the one at 127.0.0.1:9");
 });
@@ -70,11 +61,11 @@ test("a node comes back where it was, and a new port is remembered", async () =>
 test("a cluster is started with the nodes that it has now", async () => {
   const port = freePorts(3)[0]!;
   const [fourth] = freePorts(1) as [number];
-  const cluster = start("cluster.ts", "--port", String(port), "--data", "trial");
+  const cluster = start("start", "--port", String(port), "--data", "trial");
   await cluster.says(/serve on/);
   expect((await cli([addressOf(port)], "put", "k", "v")).code).toBe(0);
   const joined = start(
-    "node.ts",
+    "node",
     "--id",
     "n4",
     "--port",
@@ -90,7 +81,7 @@ test("a cluster is started with the nodes that it has now", async () => {
   await stop(joined);
   await stop(cluster);
 
-  const again = start("cluster.ts", "--data", "trial");
+  const again = start("start", "--data", "trial");
   await again.says(/^3 nodes serve on .*\(n1 is process \d+, n3 is process \d+, n4 is process \d+\)/m);
   expect((await cli([addressOf(port)], "get", "k")).output).toBe('"v"\n');
   await stop(again);
@@ -99,19 +90,19 @@ test("a cluster is started with the nodes that it has now", async () => {
 test("a cluster is started without a lost node whose successor has its port", async () => {
   const port = freePorts(3)[0]!;
   const flags = ["--port", String(port), "--data", "replaced"];
-  const cluster = start("cluster.ts", ...flags);
+  const cluster = start("start", ...flags);
   await cluster.says(/serve on/);
   expect((await cli([addressOf(port)], "put", "k", "v")).code).toBe(0);
   process.kill(Number(/n2 is process (\d+)/.exec(cluster.out)![1]), "SIGKILL");
   await cluster.says(/^n2 was killed/m);
   const joining = ["--id", "n4", "--port", String(port + 1), "--join", addressOf(port)];
-  const successor = start("node.ts", ...joining, "--data", "replaced/n4");
+  const successor = start("node", ...joining, "--data", "replaced/n4");
   await successor.says(/^ready/m);
   await stop(successor);
   await stop(cluster);
 
   const startWithoutN2 = async (advice: RegExp): Promise<CommandProcess> => {
-    const again = start("cluster.ts", ...flags);
+    const again = start("start", ...flags);
     await again.says(/serve on/);
     const addresses = [port, port + 2, port + 1].map(addressOf).join(", ");
     expect(again.out).toContain(`3 nodes serve on ${addresses} (n1 is process`);
@@ -129,7 +120,7 @@ test("a cluster is started without a lost node whose successor has its port", as
 
 test("a node without the others says what it waits for, shows its shards and serves stale reads", async () => {
   const port = freePorts(3)[0]!;
-  const cluster = start("cluster.ts", "--port", String(port), "--data", "waiting");
+  const cluster = start("start", "--port", String(port), "--data", "waiting");
   await cluster.says(/serve on/);
   const ask = (...args: string[]) => cli([addressOf(port)], ...args);
   expect((await ask("put", "k", "v")).code).toBe(0);
@@ -139,7 +130,7 @@ test("a node without the others says what it waits for, shows its shards and ser
   });
   await stop(cluster);
 
-  const alone = start("node.ts", "--id", "n1", "--data", "waiting/n1");
+  const alone = start("node", "--id", "n1", "--data", "waiting/n1");
   await alone.says(
     /^n1 waits for 1 of n2 \(.*\), n3 \(.*\) since .*; its own data is intact in waiting\/n1\. .* run: bun run cluster --data waiting$/m,
   );

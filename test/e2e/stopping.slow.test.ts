@@ -9,10 +9,11 @@ import { join } from "node:path";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually, within } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { commandOf } from "../support/programs.ts";
 import { askNode } from "../support/raw-connection.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const NODE = [process.execPath, join(ROOT, "src/bin/node.ts")] as const;
+const NODE = commandOf("node");
 const WAIT_MS = 15_000;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-stopping-"));
 afterAll(() => rmSync(directory, { recursive: true }));

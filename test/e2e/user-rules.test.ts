@@ -6,7 +6,8 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { keyspaceId } from "../../protocol/ids.ts";
-import { CLI, cli } from "../support/cli.ts";
+import { cli } from "../support/cli.ts";
+import { commandOf } from "../support/programs.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -232,7 +233,7 @@ test("long names are shortened in the logs", async () => {
 test("the command line reports a new user, keeps its password after a reset, and escapes control characters", async () => {
   const addresses = cluster().addresses();
   const set = ["user", "set", "new", "--new-password", "reset", "~a\x1b[2J"];
-  const child = Bun.spawn([process.execPath, CLI, "--addr", addresses[0]!, ...set], {
+  const child = Bun.spawn([...commandOf("cli"), "--addr", addresses[0]!, ...set], {
     stdin: Buffer.from("pw\n"),
   });
   expect(await child.stdout.text()).toBe("created new\n");

@@ -5,11 +5,11 @@ import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Client } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { decodeToken } from "../../src/watch/token.ts";
-import { CLI } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
 import type { NodeProcess } from "../support/node-process.ts";
+import { commandOf } from "../support/programs.ts";
 import { BinaryClient } from "../support/server/binary-client.ts";
 import { RawClient } from "../support/server/raw-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -77,7 +77,7 @@ test("errors have a status before the first event, and end the stream after it",
 test("flotilla watch prints events until Ctrl-C, and continues with its token", async () => {
   const run = async (args: string[], lines: number, meanwhile?: () => Promise<unknown>) => {
     const command = new CommandProcess(
-      [process.execPath, CLI, "--addr", node.address, "watch", "{c}", ...args],
+      [...commandOf("cli"), "--addr", node.address, "watch", "{c}", ...args],
       tmpdir(),
     );
     try {

@@ -43,6 +43,8 @@ export interface ClusterSpec {
 const SERVING_MS_MAX = 15_000;
 /** Longest time until a node that was down has caught up. */
 const CATCH_UP_MS_MAX = 15_000;
+/** The interval of checks that fetch a status, which costs every node processor time. */
+const STATUS_EVERY_MS = 50;
 /** How many lines of each node's output are shown when a test fails. */
 const PRINTED_LINES_MAX = 150;
 /** Two test runs may choose the same port at the same time. */
@@ -59,10 +61,14 @@ export async function withCluster(
   const cluster = await startCluster(spec);
   try {
     await cluster.untilServing();
-    await eventually("all nodes use the newest feature level", SERVING_MS_MAX, async () =>
-      (await cluster.status()).nodes.every(
-        ({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel,
-      ),
+    await eventually(
+      "all nodes use the newest feature level",
+      SERVING_MS_MAX,
+      async () =>
+        (await cluster.status()).nodes.every(
+          ({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel,
+        ),
+      STATUS_EVERY_MS,
     );
     await body(cluster);
   } catch (error) {
@@ -238,11 +244,16 @@ export class TestCluster {
   /** Waits until every shard has a leader among the running nodes and a majority follows it. */
   async untilServing(timeoutMs = SERVING_MS_MAX): Promise<ClusterStatus> {
     const alive = new Set<string>(this.nodes.filter(({ isAlive }) => isAlive).map(({ id }) => id));
-    return await eventually("every shard has a leader", timeoutMs, async () => {
-      const status = await this.status();
-      const led = status.shards.every(({ leader }) => leader !== null && alive.has(leader));
-      return led && status.available === 1 && status.shards.length > 0 ? status : undefined;
-    });
+    return await eventually(
+      "every shard has a leader",
+      timeoutMs,
+      async () => {
+        const status = await this.status();
+        const led = status.shards.every(({ leader }) => leader !== null && alive.has(leader));
+        return led && status.available === 1 && status.shards.length > 0 ? status : undefined;
+      },
+      STATUS_EVERY_MS,
+    );
   }
 
   /** The running node that leads most shards. */
@@ -279,13 +290,18 @@ export class TestCluster {
   /** Waits until `node` has applied everything that was committed when this was called. */
   async untilCaughtUp(node: NodeProcess, timeoutMs = CATCH_UP_MS_MAX): Promise<void> {
     const { shards } = await this.untilServing();
-    await eventually(`${node.id} has applied what the leaders had committed`, timeoutMs, async () => {
-      const found = await (await this.#observing()).status({ scope: "node", address: node.address });
-      return shards.every(({ shard, commitIndex }) => {
-        const own = found.shards.find((status) => status.shard === shard);
-        return own !== undefined && own.appliedIndex >= commitIndex;
-      });
-    });
+    await eventually(
+      `${node.id} has applied what the leaders had committed`,
+      timeoutMs,
+      async () => {
+        const found = await (await this.#observing()).status({ scope: "node", address: node.address });
+        return shards.every(({ shard, commitIndex }) => {
+          const own = found.shards.find((status) => status.shard === shard);
+          return own !== undefined && own.appliedIndex >= commitIndex;
+        });
+      },
+      STATUS_EVERY_MS,
+    );
   }
 
   /** Writes the last lines that each node printed to this process's standard error. */

@@ -3,10 +3,10 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DemoNode, DemoState } from "../../src/demo/demo-state.ts";
-import { ROOT } from "../house/source-files.ts";
 import { CommandProcess } from "./command-process.ts";
 import { eventually } from "./eventually.ts";
 import { freePorts } from "./free-port.ts";
+import { commandOf } from "./programs.ts";
 
 const WAIT_MS = 20_000;
 
@@ -14,7 +14,7 @@ const WAIT_MS = 20_000;
 export function demoCommand(...flags: string[]): string[] {
   // A demo may add nodes.
   const [port] = freePorts(10);
-  return [process.execPath, join(ROOT, "src/bin/flotilla.ts"), "demo", "--port", String(port), ...flags];
+  return [...commandOf("flotilla"), "demo", "--port", String(port), ...flags];
 }
 
 export function isAlive(pid: number): boolean {
@@ -70,10 +70,15 @@ export class DemoProcess {
 
   async until(what: string, condition: (state: DemoState) => boolean): Promise<DemoState> {
     let last: DemoState | undefined;
-    return await eventually(what, WAIT_MS, async () => {
-      last = await this.state();
-      return condition(last) && last;
-    }).catch((cause) => {
+    return await eventually(
+      what,
+      WAIT_MS,
+      async () => {
+        last = await this.state();
+        return condition(last) && last;
+      },
+      30,
+    ).catch((cause) => {
       throw new Error(`the demo's state stayed ${JSON.stringify(last)}`, { cause });
     });
   }

@@ -7,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespReplyReader } from "../../protocol/resp/resp-reply.ts";
 import type { Random } from "../../src/lib/prng.ts";
-import { CLI, cli } from "./cli.ts";
+import { cli } from "./cli.ts";
 import type { TestCluster } from "./cluster.ts";
 import { CommandProcess } from "./command-process.ts";
 import { eventually } from "./eventually.ts";
+import { commandOf } from "./programs.ts";
 import { collectionPipelines, HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "./server/random/collections.ts";
 import { GEO_SHAPES } from "./server/random/geo.ts";
 import { all, either, maybe, one, type Shape, value, word } from "./server/random/parts.ts";
@@ -29,7 +30,7 @@ const CATCH_UP_MS_MAX = 180_000;
 export class FollowProcess extends CommandProcess {
   constructor(cluster: TestCluster, url: string, ...flags: string[]) {
     super(
-      [process.execPath, CLI, "--addr", cluster.addresses().join(), "import", url, "--follow", ...flags],
+      [...commandOf("cli"), "--addr", cluster.addresses().join(), "import", url, "--follow", ...flags],
       tmpdir(),
     );
   }

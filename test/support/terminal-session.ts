@@ -1,9 +1,8 @@
 /** Runs the commands of the manual in a shell on a terminal. */
-import { join } from "node:path";
-import { ROOT } from "../house/source-files.ts";
+import { commandOf } from "./programs.ts";
 
 export const PASSWORD = "a long password";
-const PROGRAM = `flotilla() { exec ${process.execPath} ${join(ROOT, "src/bin/flotilla.ts")} "$@"; }`;
+const PROGRAM = `flotilla() { exec ${commandOf("flotilla").join(" ")} "$@"; }`;
 
 export interface Running extends AsyncDisposable {
   shown(): string;
