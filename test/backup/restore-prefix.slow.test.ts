@@ -933,10 +933,8 @@ test("a second run completes an interrupted one across a failover, and a large k
       untilMs: (await findBackup(store)).fromMs,
     });
     const lengths = new Set<number>();
-    while (Bun.peek.status(restoring) === "pending") {
+    while (Bun.peek.status(restoring) === "pending")
       lengths.add(await client.command<number>(["LLEN", "list"]));
-      await Bun.sleep(5);
-    }
     await restoring;
     expect([...lengths.add(await client.command<number>(["LLEN", "list"]))]).toEqual([1, 18_000]);
     expect(await client.command<number>(["DBSIZE"])).toBe(count + 1);
