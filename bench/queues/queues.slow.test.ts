@@ -10,7 +10,7 @@ import { runQueues } from "./run.ts";
 import { startFlotillaStore } from "./stores.ts";
 
 const JOBS = 200;
-const RUN_MS_MAX = 600_000;
+const RUN_MS_MAX = 300_000;
 
 test.skipIf(!hasJobQueues)(
   "with the settings of the manual, no job is lost before it reaches a worker, and no idle worker exits",

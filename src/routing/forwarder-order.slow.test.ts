@@ -168,5 +168,5 @@ test.each([
     for (const { written } of sums) expect(written).toBeGreaterThan(50);
     if (lost === 0) expect(sums.flatMap(({ failed }) => failed)).toEqual([]);
   },
-  600_000,
+  30_000,
 );

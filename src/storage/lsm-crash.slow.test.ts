@@ -121,7 +121,7 @@ test("a crash at every disk operation of a run and of its recovery loses nothing
     while (await crashRunTelling(seed, SHORT_STEPS, at, at % DOUBLE_EVERY === 0)) at++;
     expect(at).toBeGreaterThan(30);
   }
-}, 3_600_000);
+}, 90_000);
 
 test("a crash anywhere in a long run loses nothing that was promised", async () => {
   for (let seed = SEED; seed < SEED + RUNS; seed++) {
@@ -137,4 +137,4 @@ test("a crash anywhere in a long run loses nothing that was promised", async () 
       expect([at, await crashRunTelling(seed, LONG_STEPS, at, false)]).toEqual([at, true]);
     }
   }
-}, 3_600_000);
+}, 30_000);

@@ -259,7 +259,7 @@ for (const { name, ...shape } of SHAPES) {
       }
       // Harmless bits are at most those of a filter that make it answer "perhaps".
       expect(found).toBeGreaterThan(store.bytes.length * BITS * 0.8);
-    }, 3_600_000);
+    }, 30_000);
   }
 
   test(`${name}: every flipped bit of a table is found by a compaction or harmless`, async () => {
@@ -271,7 +271,7 @@ for (const { name, ...shape } of SHAPES) {
       if (await telling(`byte ${at}`, () => isFoundByCompaction(store, bytes))) found++;
     }
     expect(found).toBeGreaterThan(store.bytes.length * 0.5);
-  }, 3_600_000);
+  }, 30_000);
 
   test(`${name}: a table that is shorter or longer is refused`, async () => {
     const store = await storeWith(shape, "new", 9);

@@ -191,7 +191,7 @@ test("random operations under random options match a sorted map", async () => {
     }),
     { numRuns: Number(process.env.RUNS ?? 150), seed: testSeed("lsm-model") },
   );
-}, 3_600_000);
+}, 90_000);
 
 /** The same object of the engine and of the oracle. */
 interface Pair<Thing> {

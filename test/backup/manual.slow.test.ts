@@ -74,5 +74,5 @@ test(
         for (const command of started) await command.kill();
       }
     }),
-  90_000,
+  60_000,
 );

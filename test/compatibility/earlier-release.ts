@@ -54,7 +54,7 @@ export type ReleasedSource = Release &
 /** No test loads these, and they are a third of the files of a release. */
 const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
 /** Removing thousands of files can take longer than a test may, while other tests keep the disk busy. */
-const REMOVAL_MS_MAX = 600_000;
+const REMOVAL_MS_MAX = 120_000;
 
 /**
  * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out

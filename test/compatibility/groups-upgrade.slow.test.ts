@@ -130,5 +130,5 @@ test.each(await releasedNodes([RELEASES[2]]))(
     await using copy = await restoredNode(backup);
     await checkCollectionData(copy.client);
   },
-  180_000,
+  120_000,
 );

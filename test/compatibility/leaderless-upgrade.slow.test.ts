@@ -41,5 +41,5 @@ test.each(await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel
       }
     }
   },
-  120_000,
+  60_000,
 );

@@ -58,5 +58,5 @@ test.each(await releasedNodes([RELEASES[4]]))(
       expect([...new Set(KEYS).difference(new Set([...scan.seen, ...deleted]))]).toEqual([]);
     }
   },
-  180_000,
+  120_000,
 );

@@ -59,5 +59,5 @@ test.each(await releasedNodes([RELEASES[2]]))(
     await lead("n2");
     expect(await redis.call("GET", "k")).toBe("$3\r\nnew");
   },
-  120_000,
+  30_000,
 );

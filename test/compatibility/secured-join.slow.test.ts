@@ -47,6 +47,6 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
         certificates.remove();
       }
     },
-    60_000,
+    30_000,
   );
 });

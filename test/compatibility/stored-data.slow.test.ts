@@ -71,7 +71,7 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
 
   await using copy = await restoredNode(store);
   await checkClusterData(copy.client);
-}, 60_000);
+}, 30_000);
 
 test.each(COMMITS.slice(2))(
   "a backup of %s with archived changes and a split can be restored",
@@ -80,7 +80,7 @@ test.each(COMMITS.slice(2))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkCollectionData(copy.client);
   },
-  60_000,
+  30_000,
 );
 
 test.each(COMMITS.slice(2))(
@@ -94,20 +94,24 @@ test.each(COMMITS.slice(2))(
     await restorePrefix(store, copy.client, testJob(), options);
     await checkCollectionData(copy.client);
   },
-  60_000,
+  30_000,
 );
 
-test.each(COMMITS)("a cluster of %s", async (release) => {
-  using data = await unpackReleased(release, "three");
-  await using cluster = new ReleasedCluster(data.path);
-  for (const start of [0, 1]) {
-    await cluster.start();
-    const client = await cluster.connect();
-    await checkClusterData(client);
-    expect(await client.increment("starts")).toBe(BigInt(start + 1));
-    await cluster.stop();
-  }
-});
+test.each(COMMITS)(
+  "a cluster of %s",
+  async (release) => {
+    using data = await unpackReleased(release, "three");
+    await using cluster = new ReleasedCluster(data.path);
+    for (const start of [0, 1]) {
+      await cluster.start();
+      const client = await cluster.connect();
+      await checkClusterData(client);
+      expect(await client.increment("starts")).toBe(BigInt(start + 1));
+      await cluster.stop();
+    }
+  },
+  60_000,
+);
 
 test.each(COMMITS.slice(1))(
   "a killed cluster of %s with leaderless keyspaces, databases and a user",
@@ -194,7 +198,7 @@ test.each(COMMITS.slice(3))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkAcrossData(copy.client);
   },
-  60_000,
+  30_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -208,7 +212,7 @@ test.each(COMMITS.slice(3))(
       await checkAcrossData(await cluster.connect());
     });
   },
-  60_000,
+  30_000,
 );
 
 test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and their counters", async () => {
@@ -221,10 +225,10 @@ test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and t
     expect((await client.status()).splitting?.autoSplit).toBe(false);
     await cluster.stop();
   }
-}, 120_000);
+}, 90_000);
 
 test("a backup of 0.5.0 with size limits can be restored", async () => {
   using data = await unpackReleased("6c03f0f", "backup-limits");
   await using copy = await restoredNode(new DirectoryStore(data.path));
   await checkLimitedData(copy.client);
-}, 120_000);
+}, 30_000);

@@ -96,7 +96,7 @@ test.skipIf(pythonWithDjango() === undefined)(
       }
     });
   },
-  400_000,
+  90_000,
 );
 
 test("a limit holds across a restart, a snapshot and a split", async () => {
@@ -134,7 +134,7 @@ test("a limit holds across a restart, a snapshot and a split", async () => {
       100,
     );
   });
-}, 400_000);
+}, 30_000);
 
 test("a restore keeps the limits and every key, and it and an import report data above a limit", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
@@ -170,7 +170,7 @@ test("a restore keeps the limits and every key, and it and an import report data
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 400_000);
+}, 30_000);
 
 test("a restore removes a limit of database 0 that the backup lacks", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
@@ -189,4 +189,4 @@ test("a restore removes a limit of database 0 that the backup lacks", async () =
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 400_000);
+}, 30_000);

@@ -127,4 +127,4 @@ test("commands on members, leaders and logs", async () => {
     expect((await cli(at, "drain", "n4")).code).toBe(0);
     expect((await cli(at, "drain", "n4", "--undo")).code).toBe(0);
   });
-}, 60_000);
+}, 30_000);

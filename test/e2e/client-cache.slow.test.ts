@@ -76,4 +76,4 @@ test("a leader that is cut off from the majority invalidates everything", async 
     await writer.call("SET", "k", "1");
     expect(await client.next()).toEndWith("\r\nk");
   });
-}, 60_000);
+}, 30_000);

@@ -224,4 +224,4 @@ test("a write whose reply is lost is retried and happens once", async () => {
     lossy.filterReplies(() => "pass");
     for (const key of keys) expect(await clients[0]!.getText(key)).toBe(String(clients.length * each));
   });
-}, 60_000);
+}, 30_000);

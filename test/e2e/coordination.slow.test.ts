@@ -135,7 +135,7 @@ test("under kills and pauses, transfers keep their sum and a watcher's copy equa
     );
     expect(watcher.err).toBe("");
   });
-}, 180_000);
+}, 60_000);
 
 test("a paused leader is fenced off, and the election survives the loss of a node", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -186,4 +186,4 @@ test("a paused leader is fenced off, and the election survives the loss of a nod
     expect(new Set(tokens).size).toBe(new Set(leaders).size);
     expect(ada.err + grace.err).toBe("");
   });
-}, 120_000);
+}, 30_000);

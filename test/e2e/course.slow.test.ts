@@ -62,7 +62,7 @@ test("the commands of the course print what the page shows", async () => {
   } finally {
     rmSync(clone, { recursive: true });
   }
-}, 400_000);
+}, 240_000);
 
 async function check(shell: ShellSession, { command, output }: ShownCommand, varies: boolean): Promise<void> {
   const attempt = async (): Promise<true> => {

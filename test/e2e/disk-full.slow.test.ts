@@ -81,7 +81,7 @@ test.skipIf(!canMount())(
       await judge(workload, client);
     });
   },
-  120_000,
+  30_000,
 );
 
 test.skipIf(!canMount())(
@@ -111,5 +111,5 @@ test.skipIf(!canMount())(
       await judge(workload, client);
     });
   },
-  120_000,
+  60_000,
 );

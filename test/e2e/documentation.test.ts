@@ -76,7 +76,7 @@ describe("programs", () => {
         expect(output.trimEnd().split("\n")).toEqual(expected);
       }
     },
-    40_000,
+    30_000,
   );
 });
 

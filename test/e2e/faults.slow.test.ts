@@ -72,7 +72,7 @@ test("the leader of most shards is killed repeatedly: nothing is lost, and every
     console.log(`longest time without any acknowledged write after each kill, ms: ${list(gaps)}`);
     await judge(workload, prober);
   });
-}, 300_000);
+}, 90_000);
 
 test("after a crash of all nodes at once, all acknowledged data are there", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -133,7 +133,7 @@ test.each([
       await judge(workload, client);
     });
   },
-  60_000,
+  30_000,
 );
 
 test("a partitioned leader serves no stale reads, with lost packets or broken connections", async () => {

@@ -67,7 +67,7 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
     };
     await Promise.all([grow(), ...keyspaces.map((keyspace) => count(keyspace, () => isDone))]);
   });
-}, 240_000);
+}, 120_000);
 
 test("a pinned group stays whole, takes commands for any of its shards, and moves", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -89,4 +89,4 @@ test("a pinned group stays whole, takes commands for any of its shards, and move
     expect(await client.getText(KEYS[63]!)).toBe("before");
     await putAll("after");
   });
-}, 240_000);
+}, 30_000);

@@ -19,7 +19,7 @@ import { commandOf } from "../support/programs.ts";
 import { canMount, onSmallDisk } from "../support/small-disk.ts";
 import { testJob } from "../support/test-job.ts";
 
-const TEST_MS = 120_000;
+const TEST_MS = 90_000;
 const SHARDS = 4;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-"));
 afterAll(() => rmSync(directory, { recursive: true }));

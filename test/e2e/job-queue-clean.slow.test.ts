@@ -6,7 +6,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 
 const JOBS = 10_000;
 /** No limit ends the script on a busy machine. */
-const TIMEOUT_MS = 600_000;
+const TIMEOUT_MS = 120_000;
 const FLAGS = ["--request-timeout-ms", String(TIMEOUT_MS), "--script-cpu-ms", "60000"];
 
 test(

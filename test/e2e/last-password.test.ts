@@ -18,4 +18,4 @@ test("without TLS, the last administrator must have a password", async () => {
   } finally {
     await cluster.close();
   }
-}, 60_000);
+}, 30_000);

@@ -24,4 +24,4 @@ test("a pipeline of 256 MiB completes for a client that reads only afterwards", 
     }
     client.close();
   });
-}, 180_000);
+}, 30_000);

@@ -74,7 +74,7 @@ test.each([
       expect(await getAll(cluster)).toEqual(KEYS.map(() => "recovered"));
     });
   },
-  120_000,
+  60_000,
 );
 
 test("a group without survivors restarts empty, and can split and gain members afterwards", async () => {
@@ -93,4 +93,4 @@ test("a group without survivors restarts empty, and can split and gain members a
     expect(await getAll(cluster)).toEqual(KEYS.map(() => "new"));
     expect(survivors.map(({ isAlive }) => isAlive)).toEqual([true, true]);
   });
-}, 120_000);
+}, 30_000);

@@ -76,4 +76,4 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
     await workload.readAll(client);
     assertLinearizable(workload.history);
   });
-}, 240_000);
+}, 60_000);

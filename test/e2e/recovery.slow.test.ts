@@ -76,7 +76,7 @@ test("a node whose flags would break the other nodes' leases is rejected with th
     await last.start();
     await cluster.untilServing();
   });
-}, 60_000);
+}, 30_000);
 
 test("a node that was down catches up, and can then replace another one", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -99,7 +99,7 @@ test("a node that was down catches up, and can then replace another one", async 
     expect(read.every((value, index) => value?.startsWith(`${keys[index]}:`))).toBe(true);
     await client.put(keys[0]!, "and it accepts writes");
   });
-}, 60_000);
+}, 30_000);
 
 /**
  * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still
@@ -168,7 +168,7 @@ test("a leader that can't reach the others rejects requests", async () => {
     cluster.rejoin(parted);
     await expectAllServed(cluster, client, keys);
   });
-}, 60_000);
+}, 30_000);
 
 test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {

@@ -51,5 +51,5 @@ test(
       await untilMetric("flotilla_receipts_open 0");
       expect(await producer.call("LLEN", "jobs")).toBe(":1");
     }),
-  180_000,
+  60_000,
 );

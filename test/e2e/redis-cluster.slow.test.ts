@@ -85,7 +85,7 @@ describe("cluster clients", () => {
           await client.close();
         }
       });
-    }, 90_000);
+    }, 60_000);
   }
 });
 
@@ -142,7 +142,7 @@ describe("one cluster", () => {
       expect(new Set(told.map(({ own }) => own)).size).toBe(cluster.nodes.length);
       for (const { own } of told) expect(told[0]!.slots).toContain(own);
     });
-  }, 60_000);
+  }, 30_000);
 });
 
 async function slotsAndId(address: string): Promise<{ slots: string; own: string }> {

@@ -102,6 +102,6 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
         await expectCopyOf(usualPeer!, [newer], cluster, 120_000);
       });
     },
-    240_000,
+    90_000,
   );
 });

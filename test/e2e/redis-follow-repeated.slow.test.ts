@@ -135,6 +135,6 @@ for (const name of ["Redis 8.8", "Valkey 9.1"]) {
       await follow.complete();
       await expectCopyOf(program!, [source], cluster());
     },
-    180_000,
+    90_000,
   );
 }

@@ -195,7 +195,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       for i, entry in ipairs(redis.call('XPENDING', KEYS[1], 'g', '259990', '+', 10)) do counts[i] = entry[4] end
       return table.concat(counts)`;
     expect(await ask("EVAL", deliveries, "1", "s")).toBe("$10\r\n1711171111");
-  }, 300_000);
+  }, 240_000);
 
   test("divides a block that outlasts the timeout, and applies each of its writes once", async () => {
     await using redis = await start();
@@ -209,7 +209,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1");
     await follow.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 120_000);
+  }, 90_000);
 
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();
@@ -263,7 +263,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await second.complete();
     expect(second.err).toContain("continuing the import");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 60_000);
+  }, 30_000);
 
   test("loads a new snapshot after a kill during the load", async () => {
     await using redis = await start();

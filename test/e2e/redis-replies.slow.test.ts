@@ -30,7 +30,7 @@ test.each([1, 4])(
       connection.close();
     });
   },
-  60_000,
+  30_000,
 );
 
 const redisServer = Bun.which("redis-server");

@@ -112,4 +112,4 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     }
     await untilHeld(cluster, voters, []);
   });
-}, 120_000);
+}, 30_000);

@@ -70,4 +70,4 @@ test("recorded requirements survive replace and recover", async () => {
     await add("n5", "n4");
     await expectFlagsOverridden("n5");
   }).finally(() => certificates.remove());
-}, 180_000);
+}, 60_000);

@@ -210,5 +210,5 @@ test.each([
       child.terminal!.close();
     }
   },
-  60_000,
+  30_000,
 );

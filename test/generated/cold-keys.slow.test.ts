@@ -82,7 +82,7 @@ test.each([
     expect(blocking).toEqual([]);
     expect(cold.reduce((sum, node) => sum + node.fetches, 0) - fetches).toBeGreaterThan(cases.length);
   },
-  120_000,
+  60_000,
 );
 
 type Commands = (readonly Word[])[];
@@ -194,5 +194,5 @@ test.each(SURROUNDINGS)(
       ).toBeGreaterThan(fetches);
     }
   },
-  240_000,
+  60_000,
 );

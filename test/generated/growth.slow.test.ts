@@ -26,7 +26,7 @@ const KEYS = { strings: 10_000, collections: 5000 } as const;
 const GROUPS = 4;
 const MIB = 1024 * 1024;
 /** Only ends a test that hangs. */
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 120_000;
 /**
  * Pipelines and transactions of all commands would take too long. These stand for reads, blind writes,
  * scripts and blocking commands.

@@ -24,7 +24,7 @@ const ROUNDS = Number(process.env.ROUNDS ?? 2);
  * Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the
  * later tests need.
  */
-const TEST_MS_MAX = 300_000 * ROUNDS;
+const TEST_MS_MAX = 90_000 * ROUNDS;
 const LEADERLESS = ["lww", "siblings", "counter"] as const;
 const INTERNAL = /^-.*(internal|unexpected (?!symbol)|TypeError|RangeError)/im;
 /**

@@ -112,7 +112,7 @@ test(
       for (const node of joiners) await node.start();
       await check(cluster);
     }),
-  240_000,
+  120_000,
 );
 
 test(
@@ -141,5 +141,5 @@ test(
       expect((await carts.getSiblings("k", all)).values).toHaveLength(1);
       expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
     }),
-  240_000,
+  60_000,
 );

@@ -162,7 +162,7 @@ test("RENAME of a collection beyond the limit is refused and loses nothing", asy
   await client.call("LTRIM", A, "0", "19");
   expect(await client.call("RENAME", A, B)).toBe("+OK");
   expect(await client.call("LINDEX", B, "19")).toBe(bulk(element));
-}, 60_000);
+}, 30_000);
 
 test("MSET, MGET and DEL that are too large for one step still complete", async () => {
   const keys = Array.from({ length: 15 }, (_, i) => `large${i}`);
@@ -174,4 +174,4 @@ test("MSET, MGET and DEL that are too large for one step still complete", async 
   expect(await client.call("MSET", ...many.flatMap((key) => [key, "v"]))).toBe("+OK");
   expect(await client.call("EXISTS", ...many)).toBe(":12000");
   expect(await client.call("DEL", ...keys, ...many)).toBe(":12015");
-}, 60_000);
+}, 30_000);

@@ -10,7 +10,7 @@ import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-setDefaultTimeout(120_000);
+setDefaultTimeout(90_000);
 
 const [QUEUE, OTHER] = keyPerShard(2) as [string, string];
 /** More than the buffers of a socket take while its client does not read. */

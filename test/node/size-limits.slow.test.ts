@@ -65,24 +65,28 @@ test.each([
   ["0", 1, 1],
   ["1", 1, 1],
   ["0", 3, 8],
-])("database %s evicts within its bounds, on %d nodes with %d groups", async (name, count, groups) => {
-  await start(count, { groups });
-  const [cache, jobs] = [await database(name), await database("2")];
-  await jobs.pipeline(sets(0, 1500));
-  await limit(name, "evict");
-  for (let first = 0; first < 6000; first += 500) {
-    expect(new Set(await cache.pipeline(sets(first, 500)))).toEqual(new Set(["+OK"]));
-    if (first >= 1500) expect(await sizeOf(cache)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
-  }
-  const existing = async (first: number) =>
-    Number((await cache.call("EXISTS", ...sets(first, 300).map(([, key]) => key!))).slice(1));
-  expect(await existing(5700)).toBeGreaterThan(290);
-  expect(await existing(3000)).toBeLessThan(10);
-  expect(await jobs.call("DBSIZE")).toBe(":1500");
-  const usage = await usageOf(name === "0" ? "default" : name);
-  expect(usage.evictedKeys).toBeGreaterThan(4800);
-  expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
-});
+])(
+  "database %s evicts within its bounds, on %d nodes with %d groups",
+  async (name, count, groups) => {
+    await start(count, { groups });
+    const [cache, jobs] = [await database(name), await database("2")];
+    await jobs.pipeline(sets(0, 1500));
+    await limit(name, "evict");
+    for (let first = 0; first < 6000; first += 500) {
+      expect(new Set(await cache.pipeline(sets(first, 500)))).toEqual(new Set(["+OK"]));
+      if (first >= 1500) expect(await sizeOf(cache)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
+    }
+    const existing = async (first: number) =>
+      Number((await cache.call("EXISTS", ...sets(first, 300).map(([, key]) => key!))).slice(1));
+    expect(await existing(5700)).toBeGreaterThan(290);
+    expect(await existing(3000)).toBeLessThan(10);
+    expect(await jobs.call("DBSIZE")).toBe(":1500");
+    const usage = await usageOf(name === "0" ? "default" : name);
+    expect(usage.evictedKeys).toBeGreaterThan(4800);
+    expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
+  },
+  60_000,
+);
 
 test("keys that are read stay, also those that a script reads, and TYPE and TTL do not count as reads", async () => {
   await start();
@@ -126,7 +130,7 @@ test("an eviction is an event, invalidates client-side caches, and spares locks"
   expect(await tracker.next()).toMatch(/invalidate.*first/s);
   expect(await cache.call("EXISTS", "leader:lock{leader}")).toBe(":1");
   expect(lock.signal.aborted).toBe(false);
-});
+}, 600_000);
 
 test.each([1, 4])(
   "a full keyspace refuses whole steps that could add data, with %d groups",

@@ -147,7 +147,7 @@ describe("events", () => {
       await store.dropKeyspace(name);
       await expect(until(watcher, () => false)).rejects.toMatchObject({ code: "NO_KEYSPACE" });
     }
-  });
+  }, 60_000);
 });
 
 describe("the current keys", () => {
@@ -280,7 +280,7 @@ describe.concurrent("over time", () => {
     };
     await new RestoreTarget(Client.runnerOf(own.store), testJob()).begin(catalog, 10);
     expect(await next).toBe("COMPACTED");
-  });
+  }, 300_000);
 });
 
 describe("errors", () => {

@@ -58,7 +58,7 @@ test("a seed always gives the same run, to the byte, and another seed another on
   expect(again.trace).toBe(first.trace);
   expect(again.events).toBe(first.events);
   expect((await simulate({ ...SHORT, seed: 8 })).trace).not.toBe(first.trace);
-}, 600_000);
+}, 180_000);
 
 test("a seed gives the same run in any process, after any other runs", async () => {
   const hashes = async (seed: number, runs: number, workers: number): Promise<Map<number, string>> => {
@@ -74,36 +74,36 @@ test("a seed gives the same run in any process, after any other runs", async () 
   const apart = await hashes(22, 2, 1);
   expect([...together.keys()].sort()).toEqual([20, 21, 22, 23]);
   for (const [seed, hash] of apart) expect(together.get(seed)).toBe(hash);
-}, 600_000);
+}, 180_000);
 
 test("a run that takes too long is stopped and reported", async () => {
   const result = await runApart({ ...DEFAULT_OPTIONS, minutes: 60 }, 50);
   expect(result.ok).toBe(false);
   expect(result.problem).toBe("it took longer than 0.05 s and was stopped");
-}, 600_000);
+}, 180_000);
 
 test("without faults nothing fails and clients get answers", async () => {
   const result = await run({ ...SHORT, seed: 3, faults: [] });
   expect(result.faults).toEqual({});
   expect(result.operations).toBeGreaterThan(50);
-}, 600_000);
+}, 180_000);
 
 test("an idle cluster is quiescent, so that hours of it can be simulated", async () => {
   const result = await run({ ...DEFAULT_OPTIONS, seed: 7, faults: [], minutes: 2, operationsMax: 0 });
   expect(result.events / result.simulatedS).toBeLessThan(600);
-}, 600_000);
+}, 180_000);
 
 test("the cluster survives a founder that loses its disk before all founders have met", async () => {
   const result = await run({ ...DEFAULT_OPTIONS, seed: 5, scenario: "bootstrap" });
   expect(result.faults.diskloss).toBe(1);
   expect(result.operations).toBeGreaterThan(50);
-}, 600_000);
+}, 180_000);
 
 test("a cluster that lost its majority is recovered, with every write that a surviving replica has", async () => {
   const seed = testSeed("lost-majority");
   for (let at = 0; at < 10; at++)
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
-}, 600_000);
+}, 180_000);
 
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
   const seed = testSeed("queues");
@@ -111,7 +111,7 @@ test("job queues lose no element under random faults, and blocked workers learn 
   for (let at = 0; at < 12; at++)
     pops += (await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "queues" })).counts!.pops!;
   expect(pops).toBeGreaterThan(100);
-}, 600_000);
+}, 180_000);
 
 test("watchers get events, backups are restored, and both give the same run again", async () => {
   const options = { ...DEFAULT_OPTIONS, seed: 1, scenario: "backup", faults: [], minutes: 0.04 } as const;
@@ -119,7 +119,7 @@ test("watchers get events, backups are restored, and both give the same run agai
   expect(counts!.watchEvents).toBeGreaterThan(50);
   expect(counts!.restores).toBe(2);
   expect((await run(options)).trace).toBe(trace);
-}, 600_000);
+}, 180_000);
 
 test("with cold disks, requests and entries wait, writes are paced, and a seed gives the same run again", async () => {
   const options = {
@@ -136,7 +136,7 @@ test("with cold disks, requests and entries wait, writes are paced, and a seed g
   for (const name of ["parkedReads", "parkedWrites", "applyWaits", "pauses", "stops"])
     expect(counts![name], name).toBeGreaterThan(0);
   expect((await run(options)).trace).toBe(trace);
-}, 600_000);
+}, 180_000);
 
 test.each(["any", "splits", "snapshots"] as const)(
   "a cache evicts under faults in the scenario %s",
@@ -144,7 +144,7 @@ test.each(["any", "splits", "snapshots"] as const)(
     const { counts } = await run({ ...SHORT, seed: 3, scenario, isLeaderless: false, evicts: true });
     expect(counts!.evictions).toBeGreaterThan(0);
   },
-  600_000,
+  180_000,
 );
 
 test("leaders of a shard are cut off as soon as they are elected", async () => {
@@ -156,7 +156,7 @@ test("leaders of a shard are cut off as soon as they are elected", async () => {
   const count = (what: string) => events.filter((line) => line.includes(what)).length;
   expect(count("leads shard 0 in term")).toBeGreaterThan(4);
   expect(count("to all others, both ways: stalled")).toBeGreaterThan(3);
-}, 600_000);
+}, 180_000);
 
 test("snapshot streams are interrupted, resumed and replaced by new ones", async () => {
   const events: string[] = [];
@@ -169,4 +169,4 @@ test("snapshot streams are interrupted, resumed and replaced by new ones", async
   expect(count(/ streams to n\d: /)).toBeGreaterThan(2);
   expect(count(/ resumes its snapshot to n\d at part [1-9]/)).toBeGreaterThan(0);
   expect(count(/ sends a snapshot$/)).toBeGreaterThan(count(/ installed a snapshot$/));
-}, 600_000);
+}, 180_000);

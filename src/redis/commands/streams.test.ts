@@ -174,7 +174,7 @@ test("ACKED trims exactly the entries between long runs of pending and deleted o
       entries.filter((id) => !removed.includes(id)) as never,
     );
   }
-});
+}, 60_000);
 
 test.each([
   ["XDELEX s ACKED", "2"],

@@ -377,4 +377,4 @@ test("expiring keys match the model, through compactions and crashes", async () 
       throw error;
     }
   }
-}, 60_000);
+}, 30_000);

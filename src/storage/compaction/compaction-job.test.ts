@@ -197,7 +197,7 @@ test("a flush or a merge changes no answer, at any snapshot and any time", async
     ),
     { numRuns: Number(process.env.RUNS ?? 100) },
   );
-}, 120_000);
+}, 30_000);
 
 test("a range tombstone is cut where a table ends, and its parts do not overlap", async () => {
   const workshop = new Workshop();

@@ -18,7 +18,7 @@ import { type LinkState, MemoryNetwork } from "../world/network.ts";
 const SEED = testSeed("partition");
 const ROUNDS = Number(process.env.ROUNDS ?? 8);
 /** Generous: the clock is virtual, so a busy machine only makes the test slower. */
-const TEST_MS_MAX = 600_000;
+const TEST_MS_MAX = 180_000;
 const SHARD = shardId(0);
 const { electionTicks, tickMs, requestTimeoutMs } = DEFAULT_TIMINGS;
 const LONGEST_TIMEOUT_MS = 2 * electionTicks * tickMs;

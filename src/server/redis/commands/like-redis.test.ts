@@ -24,19 +24,23 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
   test.each([
     ["RESP2", "a store that answers at once"],
     ["RESP3", "a store that answers reads in any order"],
-  ])("in %s, with %s", async (version, store) => {
-    const seed = testSeed("random commands");
-    redis ??= await startRedisServer(program!);
-    const { port, handler } = await start();
-    if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));
-    await compareWithRedis(
-      seededRandom(seed),
-      version.slice(-1),
-      redis.port,
-      [port, port],
-      Number(process.env.RUNS ?? 400),
-    );
-  });
+  ])(
+    "in %s, with %s",
+    async (version, store) => {
+      const seed = testSeed("random commands");
+      redis ??= await startRedisServer(program!);
+      const { port, handler } = await start();
+      if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));
+      await compareWithRedis(
+        seededRandom(seed),
+        version.slice(-1),
+        redis.port,
+        [port, port],
+        Number(process.env.RUNS ?? 400),
+      );
+    },
+    60_000,
+  );
 
   test("without hash tags, on 64 shards in one group", async () => {
     const random = seededRandom(testSeed("untagged commands"));

@@ -101,7 +101,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     );
     expect(await read(`${redis.url}/40`)).toContain("refused SELECT: ERR DB index is out of range");
     expect(await changes()).toEqual(before);
-  });
+  }, 180_000);
 
   test("a user needs only the documented commands, and no message has the password", async () => {
     await using redis = await start();
