@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 import { RELEASES } from "./earlier-release.ts";
@@ -37,7 +38,11 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
     await nodes.start(main);
     const client = await nodes.connect();
-    expect(await client.command<string>(["SET", "typed", "v"])).toBe("OK");
+    // The leaders of a cluster that has just started may still change, and these versions then fail a write.
+    const reply = await eventually("the key is set", 15_000, () =>
+      client.command<string>(["SET", "typed", "v"]),
+    );
+    expect(reply).toBe("OK");
     await nodes.upgrade(0);
     const keys = await Array.fromAsync(client.scan({ withTypes: true }), keyOf);
     expect(keys).toContain("typed");
