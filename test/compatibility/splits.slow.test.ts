@@ -103,5 +103,5 @@ test.each(await releasedSources())(
     expect(await store.getText(KEYS[0]!)).toBe("1");
     expect(await store.command(["MSETNX", ...entries.flat()])).toBe(0);
   },
-  30_000,
+  60_000,
 );

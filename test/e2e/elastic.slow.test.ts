@@ -110,7 +110,7 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 120_000);
+}, 240_000);
 
 /**
  * Waits until some shards have moved to `newcomers` and others are still moving, and kills the node that

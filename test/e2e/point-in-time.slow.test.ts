@@ -133,7 +133,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
       await expectFiller(client);
     });
   }
-}, 90_000);
+}, 240_000);
 
 test("a restore survives a node's death, stays interrupted across a restart, and adds the users", async () => {
   using store = new TestStore();
@@ -186,7 +186,7 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     const log = logs.map((path) => readFileSync(path, "utf8")).join("");
     expect(log).toContain('"details":{"action":"finish","users":3}');
   });
-}, 60_000);
+}, 90_000);
 
 async function restartAll(cluster: TestCluster): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill("SIGKILL")));

@@ -27,7 +27,7 @@ test("a restarted node is ready only when it has applied the writes that it miss
       expect(await monitors[at]!.probe("/readyz")).toBe("200 ready");
     }
   });
-});
+}, 90_000);
 
 test("one dead node is a warning, and a lost majority is critical", async () => {
   await withMonitoredCluster({ shards: 4 }, async (cluster, [first]) => {

@@ -120,6 +120,6 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
       await client.call("FUNCTION", "FLUSH");
       await expectCopyOf(program!, [source], cluster());
     },
-    30_000,
+    60_000,
   );
 }

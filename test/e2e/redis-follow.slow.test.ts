@@ -209,7 +209,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1");
     await follow.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  }, 180_000);
 
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();

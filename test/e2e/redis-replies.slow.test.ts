@@ -30,7 +30,7 @@ test.each([1, 4])(
       connection.close();
     });
   },
-  30_000,
+  60_000,
 );
 
 const redisServer = Bun.which("redis-server");

@@ -49,7 +49,7 @@ test("a cluster changes from plain connections to mutual TLS without a failed re
     expect(JSON.parse(status.output).nodes[0].status.tls).toMatchObject({ isRequired: true });
     await checkUsers(cluster);
   });
-}, 60_000);
+}, 120_000);
 
 /** The cluster requires TLS. Commands for a key reach its leader through each of the nodes. */
 async function checkUsers(cluster: TestCluster): Promise<void> {

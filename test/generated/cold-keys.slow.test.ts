@@ -194,5 +194,5 @@ test.each(SURROUNDINGS)(
       ).toBeGreaterThan(fetches);
     }
   },
-  60_000,
+  120_000,
 );

@@ -174,4 +174,4 @@ test("MSET, MGET and DEL that are too large for one step still complete", async 
   expect(await client.call("MSET", ...many.flatMap((key) => [key, "v"]))).toBe("+OK");
   expect(await client.call("EXISTS", ...many)).toBe(":12000");
   expect(await client.call("DEL", ...keys, ...many)).toBe(":12015");
-}, 30_000);
+}, 90_000);

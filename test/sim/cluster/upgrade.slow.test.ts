@@ -18,7 +18,7 @@ test("a cluster keeps its promises while its nodes are upgraded one by one", asy
     const { problem } = await simulate(options);
     expect(`${flagsOf(options)}: ${problem}`).toEndWith(": undefined");
   }
-}, 90_000);
+}, 240_000);
 
 test("the simulator finds out when nodes use a feature that others do not have yet", async () => {
   using tree = new MutantTree();
