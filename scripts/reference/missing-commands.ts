@@ -71,15 +71,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     advice:
       "Flotilla cannot load modules. To add your own commands, write Lua functions for `FUNCTION LOAD`.",
   },
-  "JSON documents (JSON.*)": {
-    names: named(
-      "JSON.",
-      "ARRAPPEND ARRINDEX ARRINSERT ARRLEN ARRPOP ARRTRIM CLEAR DEBUG DEL FORGET GET MERGE MGET MSET " +
-        "NUMINCRBY NUMMULTBY OBJKEYS OBJLEN RESP SET STRAPPEND STRLEN TOGGLE TYPE",
-    ),
-    advice:
-      "Store a document as a string, or its fields in a hash. A script can change a stored string with `cjson`.",
-  },
   "Search (FT.*)": {
     names: named(
       "FT.",
@@ -89,12 +80,9 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     ),
     advice: "Flotilla has no secondary indexes. Keep your own index in a set or a sorted set.",
   },
-  "Bloom and cuckoo filters (BF.*, CF.*)": {
-    names: [
-      ...named("BF.", "ADD CARD EXISTS INFO INSERT LOADCHUNK MADD MEXISTS RESERVE SCANDUMP"),
-      ...named("CF.", "ADD ADDNX COUNT DEL EXISTS INFO INSERT INSERTNX LOADCHUNK MEXISTS RESERVE SCANDUMP"),
-    ],
-    advice: "Use a set, which may be larger than memory.",
+  "Cuckoo filters (CF.*)": {
+    names: named("CF.", "ADD ADDNX COUNT DEL EXISTS INFO INSERT INSERTNX LOADCHUNK MEXISTS RESERVE SCANDUMP"),
+    advice: "Use a Bloom filter, or a set if you must delete items.",
   },
   "Sketches (CMS.*, TOPK.*, TDIGEST.*)": {
     names: [

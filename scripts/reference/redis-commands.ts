@@ -29,6 +29,8 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
   bitmap: ["Bitmaps"],
   hyperloglog: ["HyperLogLog"],
   geo: ["Geospatial indexes"],
+  json: ["JSON documents"],
+  bloom: ["Bloom filters"],
   transactions: ["Transactions", "See also [transactions](../redis.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../redis.md#scripts) in the manual."],
   pubsub: [

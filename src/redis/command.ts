@@ -203,6 +203,8 @@ export const CATEGORIES = [
   "connection",
   "transaction",
   "scripting",
+  "json",
+  "bloom",
 ] as const;
 export type CommandCategory = (typeof CATEGORIES)[number];
 
