@@ -169,6 +169,10 @@ export const LEVELS = [
        * `notify-keyspace-events`.
        */
       "spreadClients",
+      /** Keys may hold JSON documents. */
+      "documents",
+      /** Keys may hold Bloom filters. */
+      "bloomFilters",
     ],
   },
 ] as const satisfies readonly {

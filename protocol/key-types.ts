@@ -2,6 +2,7 @@
  * The data types of keys, with one row for each. `docs/internals/adding-a-feature.md` explains how to add a
  * type.
  */
+import type { FeatureName, Features } from "./features.ts";
 
 interface KeyTypeRow {
   /** Identifies the type in stored metadata and in messages. A new type takes the next number. */
@@ -16,6 +17,8 @@ interface KeyTypeRow {
   readonly unit: readonly [one: string, several: string];
   /** Whether the key stays when its value becomes empty. */
   readonly survivesEmpty: boolean;
+  /** What a cluster needs for this type besides `collections`, and the plural of the type for messages. */
+  readonly needs?: readonly [feature: FeatureName, plural: string];
 }
 
 export const KEY_TYPE_ROWS = {
@@ -67,15 +70,42 @@ export const KEY_TYPE_ROWS = {
     unit: ["entry", "entries"],
     survivesEmpty: true,
   },
+  json: {
+    number: 6,
+    redisName: "ReJSON-RL",
+    encoding: "raw",
+    lengthCommand: undefined,
+    unit: ["byte", "bytes"],
+    survivesEmpty: true,
+    needs: ["documents", "JSON documents"],
+  },
+  bloom: {
+    number: 7,
+    redisName: "MBbloom--",
+    encoding: "raw",
+    lengthCommand: "BF.CARD",
+    unit: ["item", "items"],
+    survivesEmpty: true,
+    needs: ["bloomFilters", "Bloom filters"],
+  },
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;
 export type CollectionType = Exclude<KeyType, "string">;
+/** The types whose elements can be listed. */
+export type ElementType = Exclude<CollectionType, "json" | "bloom">;
 
 /** The index of a type is its number. */
 export const KEY_TYPES: readonly KeyType[] = (Object.keys(KEY_TYPE_ROWS) as KeyType[]).sort(
   (a, b) => KEY_TYPE_ROWS[a].number - KEY_TYPE_ROWS[b].number,
 );
+
+/** Returns why a cluster with these features cannot store the type, or `undefined` if it can. */
+export function refusalOfType(type: KeyType, features: Features): string | undefined {
+  const { needs }: KeyTypeRow = KEY_TYPE_ROWS[type];
+  if (needs === undefined || features.isActive(needs[0])) return undefined;
+  return `${needs[1]} are not available until all nodes of the cluster are upgraded`;
+}
 
 /** The type with this `redisName`, ignoring case. Returns `undefined` for any other name, such as `none`. */
 export function keyTypeNamed(redisName: string): KeyType | undefined {

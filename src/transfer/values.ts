@@ -89,7 +89,7 @@ export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
 /**
  * Leaves out the deadlines of hash fields. A stream needs a command for each entry, so it has no `Addition`.
  */
-export function additionOf(value: Exclude<Collection, { type: "stream" }>): Addition {
+export function additionOf(value: Exclude<Collection, { type: "stream" | "bloom" }>): Addition {
   switch (value.type) {
     case "list":
       return addition("RPUSH", false, value.elements, (element) => [element]);
@@ -124,6 +124,7 @@ export function checkedSize({ length }: Uint8Array, what: string): number {
 function sizeOf(element: ElementOf<Collection>): number {
   if (element instanceof Uint8Array) return checkedSize(element, "an element");
   if ("member" in element) return sizeOf(element.member);
+  if ("data" in element) return sizeOf(element.data);
   if (!("fields" in element)) return 2 + sizeOf(element[0]) + sizeOf(element[1]);
   let sum = 0;
   for (const bytes of element.fields) sum += 1 + sizeOf(bytes);

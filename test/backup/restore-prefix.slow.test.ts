@@ -96,6 +96,8 @@ async function stateOf(client: Client, prefix: string): Promise<Record<string, u
         const info = await client.command<object>(["XINFO", "STREAM", key, "FULL", "COUNT", 0]);
         return Object.entries(info).filter(([name]) => !name.startsWith("radix-tree"));
       },
+      json: () => read("JSON.GET"),
+      bloom: () => client.commandBytes(["DUMP", key]),
     }[entry.type ?? "string"];
     state[key] = [entry.type, await read("PEXPIRETIME"), await content()];
   }

@@ -110,6 +110,8 @@ const ENLARGE: Readonly<Record<KeyType, (key: string) => Commands>> = {
   set: (key) => [["SADD", key, ...ELEMENTS]],
   zset: (key) => [["ZADD", key, ...ELEMENTS.flatMap((element, i) => [`${i}`, element])]],
   stream: (key) => ELEMENTS.map((element, i) => ["XADD", key, `8-${i + 1}`, "7", element]),
+  json: (key) => [["JSON.SET", key, "$.long", JSON.stringify(ELEMENTS)]],
+  bloom: (key) => [["BF.MADD", key, ...ELEMENTS]],
   hyperloglog: (key) => [["PFADD", key, ...ELEMENTS]],
 };
 

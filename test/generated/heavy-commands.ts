@@ -46,6 +46,12 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
       return [["SET", key, shape === "many" ? LARGEST.slice(0, 5000) : LARGEST]];
     case "hyperloglog":
       return [["PFADD", key, ...batches[0]!]];
+    case "json": {
+      const members = batches[0]!.map((name) => [name, value]);
+      return [["JSON.SET", key, "$", JSON.stringify(Object.fromEntries(members))]];
+    }
+    case "bloom":
+      return [["BF.MADD", key, ...batches[0]!]];
     case "list":
     case "set":
       return batches.map((batch) => [type === "list" ? "RPUSH" : "SADD", key, ...batch]);

@@ -36,12 +36,26 @@ const TYPES = {
       ["XINFO", "STREAM", key, "FULL"],
     ],
   },
+  json: {
+    create: (key, element) => [["JSON.SET", key, "$", JSON.stringify({ 7: String(element) })]],
+    read: (key) => [["JSON.GET", key]],
+  },
+  bloom: {
+    create: (key, element) => [["BF.ADD", key, element]],
+    read: (key) => [
+      ["BF.SCANDUMP", key, "1"],
+      ["BF.INFO", key],
+    ],
+  },
   hyperloglog: { create: (key, element) => [["PFADD", key, element]], read: (key) => [["PFCOUNT", key]] },
 } as const satisfies Record<StoredType | "hyperloglog", TypeCommands>;
 
 export type KeyType = keyof typeof TYPES;
 
-export const COLLECTION_TYPES = KEY_TYPES.filter((type) => type !== "string");
+/** The collections that redis-server has without modules. */
+export const COLLECTION_TYPES = KEY_TYPES.filter(
+  (type) => type !== "string" && type !== "json" && type !== "bloom",
+);
 
 /** The commands that replace a key. */
 export function createKey(type: KeyType, key: Word, element: Word): Commands {

@@ -32,6 +32,8 @@ function grow(type: KeyType, key: string): string[][] {
       set: [["SADD", key, element]],
       zset: [["ZADD", key, `${1000 + i}`, element]],
       stream: [["XADD", key, `8-${i + 1}`, element, VALUE]],
+      json: [["JSON.SET", key, `$.member${i}`, JSON.stringify(element)]],
+      bloom: [["BF.ADD", key, element]],
     };
     return commands[type];
   }).flat();

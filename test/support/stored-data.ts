@@ -7,6 +7,8 @@ const READERS = {
   hash: (key: Uint8Array) => ["HGETALL", key],
   zset: (key: Uint8Array) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
   stream: (key: Uint8Array) => ["XINFO", "STREAM", key, "FULL", "COUNT", 0],
+  json: (key: Uint8Array) => ["JSON.GET", key],
+  bloom: (key: Uint8Array) => ["DUMP", key],
 };
 
 /**

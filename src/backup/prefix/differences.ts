@@ -107,6 +107,7 @@ async function fingerprintOf(
 function partsOfElement(element: ElementOf<Collection>): readonly Part[] {
   if (element instanceof Uint8Array) return [element];
   if ("member" in element) return [element.member, scoreText(element.score)];
+  if ("data" in element) return [element.iterator, element.data];
   return "fields" in element
     ? [formatId(element.id), ...element.fields]
     : [element[0], element[1], element[2]];

@@ -1,5 +1,5 @@
 /** `get` of a collection: its first elements, read with Redis commands. */
-import { type CollectionType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
+import { type ElementType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
 import { type BytesReply, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import type { Client, CommandArgument } from "../../client/client.ts";
 import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
@@ -14,7 +14,7 @@ interface CollectionReader {
   read(client: Client, key: Uint8Array, limit: number): Promise<Elements>;
 }
 
-const READERS: Readonly<Record<CollectionType, CollectionReader>> = {
+const READERS: Readonly<Record<ElementType, CollectionReader>> = {
   list: {
     name: "list",
     read: (client, key, limit) => client.commandBytes(["LRANGE", key, 0, limit - 1]),
@@ -41,7 +41,8 @@ const READERS: Readonly<Record<CollectionType, CollectionReader>> = {
 /** The elements are not from one moment if the key changes meanwhile. */
 export async function collectionReply(client: Client, key: Uint8Array, limit: number): Promise<Reply> {
   const type = keyTypeNamed(await client.command<string>(["TYPE", key]));
-  if (type === undefined || type === "string") return valueReply(await client.get(key));
+  if (type === undefined || type === "string" || type === "json" || type === "bloom")
+    return valueReply(await client.get(key));
   const { name, read } = READERS[type];
   const { unit, lengthCommand } = KEY_TYPE_ROWS[type];
   const length = await client.command<number>([lengthCommand, key]);

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
-import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
+import { type ElementType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { bytes, duration } from "../../health/figures.ts";
 import { EDITABLE_BYTES_MAX, editableLine, isSame, parseLine, parseWords, previewOf } from "../bytes.ts";
 import { Empty, Failure, type Row, Table } from "../controls.tsx";
@@ -20,7 +20,7 @@ import { confirmDiscard, useUnsaved } from "./unsaved.ts";
 interface Props {
   readonly store: Store;
   readonly name: Uint8Array;
-  readonly type: CollectionType;
+  readonly type: ElementType;
   readonly exists: boolean;
   readonly onWrite: () => void;
 }

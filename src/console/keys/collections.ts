@@ -1,6 +1,6 @@
 /** The Redis commands that read and edit each type of collection. */
 
-import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
+import { type ElementType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { hasCode } from "../api.ts";
 import { bytesOf, type JsonBytes } from "../bytes.ts";
@@ -47,7 +47,7 @@ const KEY_GONE = "the key was deleted or replaced since this page was read; refr
 const NO_FIELD = -2;
 const NO_TTL = -1;
 
-export const COLLECTIONS: Readonly<Record<CollectionType, Collection>> = {
+export const COLLECTIONS: Readonly<Record<ElementType, Collection>> = {
   hash: {
     columns: ["Field", "Value"],
     inputs: ["Field", "Value"],

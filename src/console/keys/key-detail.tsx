@@ -147,7 +147,7 @@ function OpenKey(
       )}
       {type === "string" ? (
         <StringEditor key={refreshes} {...editor} draft={draft} onDraft={setDraft} />
-      ) : (
+      ) : type === "json" || type === "bloom" ? null : (
         <CollectionEditor key={`${type} ${refreshes}`} {...editor} type={type} />
       )}
       {exists && type === "stream" && <ConsumerGroups store={store} name={key} version={explanation} />}

@@ -5,6 +5,7 @@ import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { expectType } from "../expect-type.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
 import { buildValue, loadValue } from "../rdb/stored-value.ts";
@@ -114,9 +115,10 @@ export function store(
 ): void {
   const { nowMs, wallMs } = transaction;
   const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  const value = decodePayload(payload, (found) =>
-    buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment)),
-  );
+  const value = decodePayload(payload, (found) => {
+    expectType(environment, found.type);
+    return buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment));
+  });
   if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

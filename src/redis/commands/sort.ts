@@ -195,6 +195,8 @@ function openSource(transaction: Transaction, key: Uint8Array): Source | undefin
     case "string":
     case "hash":
     case "stream":
+    case "json":
+    case "bloom":
       throw wrongType();
   }
 }

@@ -16,7 +16,7 @@ const HUGE = [0x81, 0x7f, 255, 255, 255, 255, 255, 255, 255];
 
 /** The value with text in place of bytes. */
 function describeValue(value: RdbValue): unknown {
-  const parts = value.type === "string" ? [value.bytes] : [...value.elements];
+  const parts = "bytes" in value ? [value.bytes] : [...value.elements];
   const whole = value.type === "stream" ? { entries: parts, ...value.state() } : parts;
   return JSON.parse(
     JSON.stringify(whole, function (this: Record<string, unknown>, key, converted) {

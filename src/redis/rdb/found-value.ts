@@ -54,11 +54,12 @@ export function openValue(found: FoundValue): RdbValue {
 
 /** Reads all of a value. */
 export function largestElement(value: RdbValue): number {
-  if (value.type === "string") return value.bytes.length;
+  if ("bytes" in value) return value.bytes.length;
   let largest = 0;
   for (const element of value.elements) {
     if (element instanceof Uint8Array) largest = Math.max(largest, element.length);
     else if ("member" in element) largest = Math.max(largest, element.member.length);
+    else if ("data" in element) largest = Math.max(largest, element.data.length);
     else if ("fields" in element) {
       const size = element.fields.reduce((sum, { length }) => sum + length, 0);
       largest = Math.max(largest, size);

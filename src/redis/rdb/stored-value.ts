@@ -44,6 +44,7 @@ export function loadValue(
     noteRead(transaction, key);
     return { type, bytes: entry.value };
   }
+  if (type === "json") throw new CommandError("ERR a JSON document cannot be serialized");
   const collection = Collection.open(transaction, key, type)!;
   const { tree } = collection;
   if (collection.bytes > bytesMax) {
@@ -63,6 +64,8 @@ export function loadValue(
       return { type, elements: new SortedSet(collection).entries() };
     case "stream":
       return loadStream(Stream.open(transaction, key)!);
+    case "bloom":
+      throw new CommandError("ERR a Bloom filter cannot be serialized");
   }
 }
 
@@ -116,6 +119,10 @@ export function buildValue(
     }
     case "stream":
       return fillStream(Stream.create(transaction, key, deadline), value, limit);
+    case "json":
+      throw new CommandError("ERR a JSON document cannot be restored");
+    case "bloom":
+      throw new CommandError("ERR a Bloom filter cannot be restored");
   }
 }
 

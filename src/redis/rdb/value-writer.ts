@@ -18,13 +18,14 @@ export type RdbVersion = 10 | 11;
 /** The RDB version of Redis 7.4. */
 const VERSION_WITH_FIELD_DEADLINES = 12;
 
-type RdbCollection = Exclude<RdbValue, { type: "string" }>;
+type RdbCollection = Exclude<RdbValue, { type: "string" | "json" }>;
 
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Resumable {
   const type = typeByteOf(value, version);
   writer.u8(type);
   if (value.type === "string") return writeString(writer, value.bytes);
+  assert(value.type !== "json", "cannot write a JSON document as RDB");
   const collection = new CollectionWriter(type);
   collection.writeStart(writer);
   const body = new ByteWriter(64);
@@ -42,6 +43,7 @@ export function versionFor(type: number, version: number): number {
 
 export function typeByteOf(value: RdbValue, version: RdbVersion): number {
   if (value.type === "hash" && value.hasDeadlines) return RDB_TYPE.hashWithDeadlines;
+  if (value.type === "json" || value.type === "bloom") return RDB_TYPE.module;
   if (value.type !== "stream") return RDB_TYPE[value.type];
   return version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
 }
@@ -102,6 +104,8 @@ export class CollectionWriter {
           for (let i = 0; i < entries.length; i++) yield;
         }
         return;
+      case "bloom":
+        throw new Error("cannot write a Bloom filter as RDB");
       default:
         unreachable(part, "cannot write a value as RDB");
     }

@@ -11,7 +11,31 @@ export type RdbValue =
   | { readonly type: "list" | "set"; readonly elements: Iterable<Uint8Array> }
   | RdbHash
   | { readonly type: "zset"; readonly elements: Iterable<ScoredMember> }
-  | RdbStream;
+  | RdbStream
+  | RdbDocument
+  | RdbFilter;
+
+/** The text of a JSON document. It may be invalid, or differ from the canonical text. */
+export interface RdbDocument {
+  readonly type: "json";
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * A Bloom filter, as the replies of BF.SCANDUMP. The first chunk is the header. The others hold the bits in
+ * ascending order, and chunks that have only zeros may be missing.
+ */
+export interface RdbFilter {
+  readonly type: "bloom";
+  readonly elements: Iterable<FilterChunk>;
+}
+
+/** The arguments of BF.LOADCHUNK. */
+export interface FilterChunk {
+  /** 1 for the header. Otherwise 1 plus the offset of the chunk's end within the bytes of all subfilters. */
+  readonly iterator: number;
+  readonly data: Uint8Array;
+}
 
 export interface RdbHash {
   readonly type: "hash";

@@ -94,6 +94,8 @@ function elementsAsJson(chunk: Chunk): unknown[] {
       ]);
     case "stream":
       return chunk.elements.map(({ id, fields }) => [formatId(id), fields.map(bytesAsJson)]);
+    case "bloom":
+      return chunk.elements.map(({ iterator, data }) => [iterator, bytesAsJson(data)]);
   }
 }
 

@@ -64,7 +64,8 @@ export class RdbOutput implements Output {
       this.#beginKey(item, value.payload[0]!);
       buffer.appendRange(value.payload, 1, value.payload.length - FOOTER_BYTES);
       this.#version = versionFor(value.payload[0]!, this.#version);
-    } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
+    } else if (value.type === "json") throw new Refusal("a JSON document cannot be exported");
+    else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
   }
 
   /**

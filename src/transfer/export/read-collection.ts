@@ -78,6 +78,7 @@ export async function* pagesOf(
     job.signal.throwIfAborted();
     return retrying(job, () => client.commandBytes(command));
   };
+  if (type === "json" || type === "bloom") throw new Refusal("the type cannot be exported");
   const exists = async (): Promise<boolean> => (await run<number>("EXISTS", key)) === 1;
   try {
     const length = await run<number>(KEY_TYPE_ROWS[type].lengthCommand, key);

@@ -19,6 +19,8 @@ export const DEPTHS: Readonly<Record<KeyType, number>> = {
   hash: 2,
   zset: 2,
   stream: 3,
+  json: 0,
+  bloom: 2,
 };
 
 type Keeps = (value: unknown) => boolean;
@@ -83,6 +85,9 @@ export function collectionOf(
     }
     case "stream":
       return streamOf(items.map(pairOf), stream, keeps);
+    case "json":
+    case "bloom":
+      throw new Refusal("the type cannot be imported");
   }
 }
 

@@ -51,6 +51,7 @@ export class StagingKey {
 
   async append(chunk: Chunk): Promise<void> {
     const { key, length: before } = this;
+    if (chunk.type === "bloom") throw new Refusal("a Bloom filter cannot be imported");
     const isOrdered = chunk.type === "stream" || !additionOf(chunk).isRepeatable;
     const { lengthCommand } = KEY_TYPE_ROWS[chunk.type];
     const measure = (): Promise<number> => this.#client.command<number>([lengthCommand, key]);
@@ -118,7 +119,7 @@ export class StagingKey {
    * Adds the elements from `from` on; only lists and streams may begin after the first. Resolves with the
    * number of new members.
    */
-  #add(chunk: Chunk, from: number): Promise<unknown> | undefined {
+  #add(chunk: Exclude<Chunk, { type: "bloom" }>, from: number): Promise<unknown> | undefined {
     if (chunk.type === "stream") return this.#addEntries(chunk.elements.slice(from));
     // One command adds the whole chunk, so an earlier attempt has added either all elements or none.
     if (from > 0) return undefined;

@@ -30,7 +30,10 @@ export function* commandsOfValue(
     return;
   }
   if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream);
-  else {
+  else if (value.type === "json") yield wordsOf("JSON.SET", key, "$", value.bytes);
+  else if (value.type === "bloom") {
+    for (const { iterator, data } of value.elements) yield wordsOf("BF.LOADCHUNK", key, iterator, data);
+  } else {
     const { command, items } = additionOf(value);
     yield* inPieces(wordsOf(command, key), items, (words) => words);
   }
