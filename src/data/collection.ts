@@ -20,6 +20,7 @@ import {
   headerBytesOf,
   type PageUsage,
   pageBytesOf,
+  typeOf,
 } from "./collection-header.ts";
 import { DecodedCollection } from "./decoded-collection.ts";
 import { wrongType } from "./errors.ts";
@@ -69,7 +70,7 @@ export class Collection {
 
   /** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. */
   static open(transaction: Transaction, key: Uint8Array, type: CollectionType): Collection | undefined {
-    const decoded = transaction.findKept(key) ?? decode(transaction, key);
+    const decoded = transaction.findKept(key) ?? decode(transaction, key, type);
     if (decoded === undefined) return undefined;
     if (decoded.header.type !== type) throw wrongType();
     noteRead(transaction, key);
@@ -184,11 +185,16 @@ export class Collection {
   }
 }
 
-/** Decodes the collection at `key`. Throws `DataError` (WRONG_TYPE) if the key holds a string. */
-function decode(transaction: Transaction, key: Uint8Array): DecodedCollection | undefined {
+/** Decodes the collection at `key`. Throws `DataError` (WRONG_TYPE) if the key has another type. */
+function decode(
+  transaction: Transaction,
+  key: Uint8Array,
+  type: CollectionType,
+): DecodedCollection | undefined {
   const entry = transaction.get(key);
   if (entry === undefined) return undefined;
-  if (!entry.isCollection) throw wrongType();
+  // The value of a JSON document has no root page, so it must not be decoded as one.
+  if (typeOf(entry) !== type) throw wrongType();
   const { value, expiresAt, revision } = entry;
   const headerBytes = headerBytesOf(value);
   const root = Page.load(transaction.buffers, ROOT, value, headerBytes);

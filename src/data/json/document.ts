@@ -1,0 +1,84 @@
+/**
+ * This folder has JSON documents. A document is stored as canonical text (`normalize.ts`) after the header of
+ * a collection, and has no pages. A path selects ranges of that text, and an edit is a list of splices, so
+ * the log holds only the change. For example, `JSON.SET user:1 $.age 37` does this:
+ *
+ *     const document = openDocument(transaction, key);
+ *     const [age] = select(parsePath(path), document.root, work);
+ *     editDocument(transaction, key, document, [replacing(age.start, age.end, value)], "json.set");
+ *
+ * Only this file uses a transaction. Before a write, its caller must check the feature with `expectType`.
+ */
+import type { Splice } from "../../../protocol/log/mutations.ts";
+import { emptyHeader, encodeMetadata, STATE_OFFSET, typeOf } from "../collection-header.ts";
+import { wrongType } from "../errors.ts";
+import type { EventName } from "../events.ts";
+import { noteRead } from "../note-read.ts";
+import type { Transaction } from "../transaction.ts";
+import { checkedSize, coalesced, growthOf } from "./splices.ts";
+import { rootOf, type Value } from "./text.ts";
+
+export interface Document {
+  /** Its text is borrowed until the next call of a method of the transaction. */
+  readonly root: Value;
+  /** The deadline of the key in log time, or 0 for none. */
+  readonly deadline: number;
+  readonly revision: number;
+}
+
+const HEADER = emptyHeader("json");
+/** About the size of a splice in the log, without its key and its value. */
+const SPLICE_BYTES = 24;
+/** Each splice moves the rest of the text on every replica. One edit moves at most about this many bytes. */
+const MOVED_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. */
+export function openDocument(transaction: Transaction, key: Uint8Array): Document | undefined {
+  const entry = transaction.get(key);
+  if (entry === undefined) return undefined;
+  if (typeOf(entry) !== "json") throw wrongType();
+  noteRead(transaction, key);
+  return { root: rootOf(textOfMetadata(entry.value)), deadline: entry.expiresAt, revision: entry.revision };
+}
+
+/** A view of the canonical text in the value of a document's key. */
+export function textOfMetadata(metadata: Uint8Array): Uint8Array {
+  return metadata.subarray(STATE_OFFSET);
+}
+
+/** Replaces whatever the key holds with a copy of `text`, which must be a result of `normalizeJson`. */
+export function writeDocument(
+  transaction: Transaction,
+  key: Uint8Array,
+  text: Uint8Array,
+  deadline: number,
+  event: EventName,
+): void {
+  transaction.putCollection(key, encodeMetadata(HEADER, text), deadline, event);
+}
+
+/**
+ * Applies the splices to a document that was just opened. Does nothing if there are none. Throws `JsonError`
+ * if the document would become too large.
+ */
+export function editDocument(
+  transaction: Transaction,
+  key: Uint8Array,
+  { root: { text }, revision }: Document,
+  splices: readonly Splice[],
+  event: EventName,
+): void {
+  if (splices.length === 0) return;
+  const size = checkedSize(text.length + growthOf(splices));
+  const gapMin = Math.max(key.length + SPLICE_BYTES, (text.length * size) / MOVED_BYTES_MAX);
+  const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
+  // The last splice is applied first, so that the offsets of the others stay valid.
+  const logged = joined.map(({ offset, length, value }) => ({
+    offset: STATE_OFFSET + offset,
+    length,
+    value,
+  }));
+  const counted = revision === transaction.revision ? text.length : 0;
+  transaction.work.charge(logged.length * size);
+  transaction.editMetadata(key, logged.reverse(), Math.max(0, size - counted), event);
+}
