@@ -105,7 +105,8 @@ export function redisCommandsPage(): string {
     ),
     "## Missing commands",
     "A node does not know these commands of Redis 8.8, of its modules and of Valkey 9.1. It replies with " +
-      "`ERR unknown command` or `ERR unknown subcommand`.",
+      "`ERR unknown command` or `ERR unknown subcommand`. For a command of a module, the error also names " +
+      "the missing module.",
     ...Object.entries(MISSING_COMMANDS).flatMap(([heading, { names, advice }]) => [
       `### ${text(heading)}`,
       `**Missing:** ${names.map(code).join(", ")}.`,

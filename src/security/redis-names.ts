@@ -1,9 +1,10 @@
 /**
- * Commands and categories of Redis 7 that a rule may name even if this node has no such command, because
+ * Commands and categories of Redis that a rule may name even if this node has no such command, because
  * people bring their rules from Redis. A rule for a missing command has no effect.
  */
 const NAMES: ReadonlySet<string> = new Set(
   `
+  @cms @cuckoo @search @tdigest @timeseries @topk
   @blocking @geo @hash @hyperloglog @list @set @sortedset @stream acl|genpass acl|load acl|save bgrewriteaof
   bgsave blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client|caching client|getredir
   client|tracking client|trackinginfo client|unblock command|getkeysandflags debug failover fcall fcall_ro

@@ -388,7 +388,6 @@ export const REDIS_CASES: readonly TextCase[] = [
   ["command getkeysandflags set k v", `*1\r\n*2\r\n${bulk("k")}*2\r\n+OW\r\n+update\r\n`],
   ["command getkeysandflags set k v get", `*1\r\n*2\r\n${bulk("k")}*3\r\n+RW\r\n+access\r\n+update\r\n`],
   ["command getkeys object encoding k", list("k")],
-  ["module list", "*0\r\n"],
   ["lastsave x", arity("lastsave")],
   ["config get hz", list("hz", "10")],
   ["config set HZ 20 maxmemory 100mb", OK],
@@ -436,6 +435,7 @@ export const REDIS_CASES: readonly TextCase[] = [
 
 export const OWN_CASES: readonly TextCase[] = [
   ["sentinel sentinels any", "*0\r\n"],
+  ["module list x", arity("module|list")],
   ["hsetex fields pxat 4102444800001 fields 2 a 1 b 2", ":1\r\n"],
   ["hexpiretime fields fields 2 a c", "*2\r\n:4102444801\r\n:-2\r\n"],
   ["hexpireat fields 4102444802 gt fields 1 a", "*1\r\n:1\r\n"],

@@ -30,6 +30,7 @@ import { aclCommand } from "./acl.ts";
 import { CLIENT_COMMAND } from "./client-commands.ts";
 import { commandCommand } from "./command.ts";
 import { CONNECTION_COMMANDS } from "./connection-commands.ts";
+import { missingModuleNote } from "./modules.ts";
 import { SCRIPT_COMMANDS } from "./scripts.ts";
 import { type Command, defineCommands } from "./server-command.ts";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.ts";
@@ -86,7 +87,10 @@ export function findCommand(name: Uint8Array): Command | undefined {
   return entry !== undefined && isSameWord(entry.name, name) ? entry.command : undefined;
 }
 
-/** The error for an unknown command. It ends with a space, as in Redis. */
+/**
+ * The error for an unknown command. Clients recognize Redis' text, which ends with a space, so a note on a
+ * missing module follows that text.
+ */
 export function unknownCommand(sent: Arguments): string {
   // The error shows only about 128 characters of the arguments, so the first 64 arguments are enough.
   const args = withoutMarkedSecrets(sent.slice(0, 64));
@@ -95,7 +99,7 @@ export function unknownCommand(sent: Arguments): string {
   for (let i = 1; i < args.length && shown.length < 128; i++) {
     shown += `'${shownText(args[i]!, 128 - shown.length)}' `;
   }
-  return `ERR unknown command '${name}', with args beginning with: ${shown}`;
+  return `ERR unknown command '${name}', with args beginning with: ${shown}${missingModuleNote(name) ?? ""}`;
 }
 
 const POST = Buffer.from("post");

@@ -10,8 +10,9 @@ import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { KeySpec } from "../../../redis/key-specs.ts";
 import type { Reply } from "../../../redis/reply.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
-import type { CommandContext } from "../context.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
 import { keyCommands } from "./command-keys.ts";
+import { activeModules } from "./modules.ts";
 import type { CommandRow } from "./server-command.ts";
 
 /** `table`: all commands, this one included. */
@@ -48,7 +49,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
           "The list includes the commands that Flotilla always refuses, such as `MOVE` and `SWAPDB`.",
         ],
         syntax: "[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern:pattern)]",
-        answer: ({ work }, args, reply) => listNames(reply, args, table(), work),
+        answer: (server, args, reply) => listNames(reply, args, table(), server),
       },
       {
         name: "info",
@@ -79,18 +80,24 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
   };
 }
 
-function listNames(reply: Reply, args: Arguments, table: readonly Command[], work: Work): void {
+function listNames(
+  reply: Reply,
+  args: Arguments,
+  table: readonly Command[],
+  { work, features }: ServerContext,
+): void {
   const [option, filter] = args.slice(2, 4).map(optionName);
   const isValid =
     args.length === 5 && option === "FILTERBY" && ["MODULE", "ACLCAT", "PATTERN"].includes(filter!);
   if (args.length > 2 && !isValid) throw new CommandError(SYNTAX_ERROR);
   const wanted = utf8(fromUtf8(args[4] ?? NOTHING).toLowerCase());
   const category = fromUtf8(wanted);
+  const module = activeModules(features).find(({ name }) => name.toLowerCase() === category);
   const names = withSubcommands(table)
-    .filter(({ name, categories }) => {
+    .filter(({ name, categories, row }) => {
       if (filter === "PATTERN") return globMatches(wanted, utf8(name), work);
-      // No command comes from a module.
-      return filter === undefined || (filter === "ACLCAT" && categories.some((one) => one === category));
+      if (filter === "MODULE") return row.group === module?.group;
+      return filter === undefined || categories.some((one) => one === category);
     })
     .map(({ name }) => name);
   reply.arrayHeader(names.length);

@@ -12,6 +12,7 @@ import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext } from "../context.ts";
 import { serverMode } from "../sentinel/handshake.ts";
 import { clientNameError } from "./client-commands.ts";
+import { writeModules } from "./modules.ts";
 import type { CommandRow } from "./server-command.ts";
 import { WAIT_COMMANDS } from "./wait-commands.ts";
 
@@ -223,5 +224,5 @@ function writeHello(writer: RespWriter, context: CommandContext): void {
   writer.text("role");
   writer.text("master");
   writer.text("modules");
-  writer.arrayHeader(0);
+  writeModules(writer, server.features);
 }

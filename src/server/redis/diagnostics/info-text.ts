@@ -2,6 +2,7 @@ import { machine, release, totalmem, type } from "node:os";
 import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
 import { announcedVersion } from "../../../redis/version.ts";
+import { activeModules, MODULE_VERSION } from "../commands/modules.ts";
 import type { ServerContext } from "../context.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { percentile } from "./command-times.ts";
@@ -237,6 +238,13 @@ function allSections(
         ["used_cpu_sys", (processor.system / 1e6).toFixed(6)],
         ["used_cpu_user", (processor.user / 1e6).toFixed(6)],
       ],
+    ],
+    [
+      "Modules",
+      activeModules(server.features).map(({ name }) => [
+        "module",
+        `name=${name},ver=${MODULE_VERSION},api=1,filters=0,usedby=[],using=[],options=[]`,
+      ]),
     ],
     [
       "Commandstats",

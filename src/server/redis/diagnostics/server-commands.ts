@@ -6,6 +6,7 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { Scope, Translation } from "../../../redis/translation.ts";
+import { writeModules } from "../commands/modules.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { limitOfDatabase } from "./database-limit.ts";
@@ -73,8 +74,12 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         arity: 2,
         flags: ["admin", "noscript"],
         tips: ["nondeterministic_output_order"],
-        summary: "Returns an empty list: Flotilla loads no modules.",
-        run: (context, _args, position) => context.list(position, [], 0),
+        summary: "Returns the modules of Redis whose commands are built in: ReJSON and bf.",
+        differences: [
+          "Of the module `bf`, Flotilla has only the Bloom filters. The `path` of each module is empty.",
+          "During an upgrade, the list is empty until the cluster has feature level 6.",
+        ],
+        answer: ({ features }, _args, reply) => writeModules(reply, features),
       },
     ],
   },

@@ -1,0 +1,40 @@
+import { expect, test } from "bun:test";
+import { MISSING_COMMANDS } from "../../../../scripts/reference/missing-commands.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { missingModuleNote } from "./modules.ts";
+
+const start = serverPerTest();
+
+test.each([
+  [5, []],
+  [6, ["ReJSON", "bf"]],
+])("at feature level %i, a node reports the modules %j", async (featureLevel, names) => {
+  const { port } = await start({}, { program: { version: `0.${featureLevel}.0`, featureLevel } });
+  using client = await RespClient.connect(port);
+  const list = await client.call("MODULE", "LIST");
+  expect<unknown>(list.match(/\w+(?=\r\n\$3\r\nver\r\n:80800\r)/g) ?? []).toEqual(names);
+  expect(await client.call("HELLO")).toEndWith(`modules\r\n${list}`);
+  const info = await client.call("INFO", "modules");
+  expect<unknown>(info.match(/(?<=^module:name=)\w+(?=,ver=80800,)/gm) ?? []).toEqual(names);
+});
+
+test("a command of a missing module is unknown, and its error names the module", async () => {
+  using client = await RespClient.connect((await start()).port);
+  expect(await client.call("ft.search", "index", "*")).toBe(
+    "-ERR unknown command 'ft.search', with args beginning with: 'index' '*' " +
+      "(Flotilla does not have the Redis module for search)",
+  );
+  expect(await client.call("VERIFY")).toBe("-ERR unknown command 'VERIFY', with args beginning with: ");
+});
+
+test("exactly the missing commands of modules get such a note", () => {
+  const names = Object.values(MISSING_COMMANDS).flatMap((missing) => missing.names);
+  expect(names.filter(missingModuleNote)).toEqual(names.filter((name) => /\.|^V/.test(name)));
+});
+
+test("an ACL rule may name the category of a missing module", async () => {
+  using client = await RespClient.connect((await start()).port);
+  expect(await client.call("ACL", "SETUSER", "app", "+@all", "-@search", "-@timeseries")).toBe("+OK");
+  expect(await client.call("ACL", "SETUSER", "app", "-@graph")).toContain("Unknown command or category");
+});
