@@ -92,19 +92,25 @@ export const KEY_TYPE_ROWS = {
 
 export type KeyType = keyof typeof KEY_TYPE_ROWS;
 export type CollectionType = Exclude<KeyType, "string">;
+/** The types that Redis implements in modules. */
+export type ModuleType = "json" | "bloom";
 /** The types whose elements can be listed. */
-export type ElementType = Exclude<CollectionType, "json" | "bloom">;
+export type ElementType = Exclude<CollectionType, ModuleType>;
 
 /** The index of a type is its number. */
 export const KEY_TYPES: readonly KeyType[] = (Object.keys(KEY_TYPE_ROWS) as KeyType[]).sort(
   (a, b) => KEY_TYPE_ROWS[a].number - KEY_TYPE_ROWS[b].number,
 );
 
+export function isModuleType(type: string | undefined): type is ModuleType {
+  return type === "json" || type === "bloom";
+}
+
 /** Returns why a cluster with these features cannot store the type, or `undefined` if it can. */
 export function refusalOfType(type: KeyType, features: Features): string | undefined {
   const { needs }: KeyTypeRow = KEY_TYPE_ROWS[type];
   if (needs === undefined || features.isActive(needs[0])) return undefined;
-  return `${needs[1]} are not available until all nodes of the cluster are upgraded`;
+  return `${needs[1]} need feature level 6; upgrade all nodes of the cluster`;
 }
 
 /** The type with this `redisName`, ignoring case. Returns `undefined` for any other name, such as `none`. */

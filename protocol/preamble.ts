@@ -9,8 +9,10 @@
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { ERRORS, type ErrorName, errorName } from "./errors.ts";
 
-/** The only version of the protocol as yet. */
+/** The version of the protocol that every node supports, and that nodes use with each other. */
 export const PROTOCOL_VERSION = 1;
+/** Version 2 differs only in that scans and watches report the types `json` and `bloom`. */
+export const PROTOCOL_VERSION_MAX = 2;
 /** Length of a caller's preamble. */
 export const PREAMBLE_BYTES = 8;
 /** The first byte of a binary connection. */
@@ -90,7 +92,7 @@ export function chooseVersion(
   low: number,
   high: number,
   ourLow = PROTOCOL_VERSION,
-  ourHigh = PROTOCOL_VERSION,
+  ourHigh = PROTOCOL_VERSION_MAX,
 ): number | undefined {
   const version = Math.min(high, ourHigh);
   return version >= Math.max(low, ourLow) ? version : undefined;

@@ -25,6 +25,7 @@ export {
   encodePreamble,
   encodePreambleReply,
   PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MAX,
   type Preamble,
   type PreambleReply,
   type PreambleRole,

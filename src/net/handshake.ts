@@ -4,6 +4,7 @@ import {
   encodePreambleReply,
   PREAMBLE_FIRST_BYTE,
   PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MAX,
   parsePreamble,
 } from "../../protocol/preamble.ts";
 import type { Connection, Env, Log } from "../env/env.ts";
@@ -18,7 +19,8 @@ import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 export interface ProtocolAcceptor {
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
   acceptRedis(connection: Connection, deadlineMs: number): ServerConnection | undefined;
-  acceptClient(connection: Connection): ServerConnection | undefined;
+  /** `version`: the chosen version of the protocol. */
+  acceptClient(connection: Connection, version: number): ServerConnection | undefined;
   acceptPeer(connection: Connection): ServerConnection | undefined;
 }
 
@@ -89,14 +91,14 @@ export class Handshake implements ServerConnection {
     if (version === undefined) {
       this.#refuse(
         "UNSUPPORTED_VERSION",
-        `this node speaks version ${PROTOCOL_VERSION}, the caller ${preamble.low} to ${preamble.high}`,
+        `this node speaks versions ${PROTOCOL_VERSION} to ${PROTOCOL_VERSION_MAX}, the caller ${preamble.low} to ${preamble.high}`,
       );
       return;
     }
     this.#connection.send(encodePreambleReply(undefined, version));
     const accepted =
       preamble.role === "client"
-        ? this.#acceptor.acceptClient(this.#connection)
+        ? this.#acceptor.acceptClient(this.#connection, version)
         : this.#acceptor.acceptPeer(this.#connection);
     if (all.length > preamble.length) accepted?.received(all.subarray(preamble.length));
   }

@@ -318,7 +318,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     return this.#add(connection, this.#redis.accept(connection, deadlineMs));
   }
 
-  acceptClient(connection: Connection): ServerConnection | undefined {
+  acceptClient(connection: Connection, version: number): ServerConnection | undefined {
     if (this.#isFull()) {
       const writer = new ByteWriter();
       const message = `this node has ${this.#clients.size} clients, more are not allowed`;
@@ -326,7 +326,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       return this.#refuse(connection, writer.view());
     }
     this.#clients.add(connection);
-    return this.#add(connection, serveClient(connection, this.#clientParts, this.#flushQueue));
+    return this.#add(connection, serveClient(connection, version, this.#clientParts, this.#flushQueue));
   }
 
   acceptPeer(connection: Connection): ServerConnection {

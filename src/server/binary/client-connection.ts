@@ -7,6 +7,7 @@
  */
 
 import { setCaller } from "../../../protocol/client/caller.ts";
+import { inFirstVersion } from "../../../protocol/client/first-version.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import { isRead, isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
@@ -49,10 +50,11 @@ export interface ClientConnectionParts {
 /** Serves the binary protocol on `connection`, after the handshake has answered its preamble. */
 export function serveClient(
   connection: Connection,
+  version: number,
   parts: ClientConnectionParts,
   flushQueue: FlushQueue,
 ): ServerConnection {
-  return new ClientConnection(connection, parts, flushQueue).connection;
+  return new ClientConnection(connection, version, parts, flushQueue).connection;
 }
 
 const UNKNOWN_CLIENT = errorResponse("UNAUTHENTICATED", "the cluster has users: authenticate first");
@@ -88,6 +90,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly protocolName = "binary";
   readonly input = new FrameReader(CLIENT_FRAME_BYTES_MAX);
   readonly connection: BufferedConnection;
+  /** The version of the protocol. */
+  readonly #version: number;
   readonly #parts: ClientConnectionParts;
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
@@ -130,7 +134,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   #blocked: Frame | undefined;
 
-  constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
+  constructor(connection: Connection, version: number, parts: ClientConnectionParts, flushQueue: FlushQueue) {
+    this.#version = version;
     this.#parts = parts;
     this.connection = new BufferedConnection(connection, this, parts.env, parts.limits, flushQueue);
     const { access, env, limits } = parts;
@@ -192,7 +197,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
-    this.#answer(slot, response);
+    this.#answer(slot, read !== undefined && this.#version === 1 ? inFirstVersion(read, response) : response);
   }
 
   withdraws(_slot: number, isDelayed: boolean): boolean {
