@@ -17,7 +17,7 @@ import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/cli
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName, isBlockedMessage, type ProtocolError } from "../../protocol/errors.ts";
-import { type FeatureName, levelOf } from "../../protocol/features.ts";
+import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
@@ -164,6 +164,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   get hasCollections(): boolean {
     return this.#topology.hasCollections;
+  }
+
+  /** As of the latest topology. */
+  get features(): Features {
+    return this.#topology;
   }
 
   get hasFieldExpiry(): boolean {

@@ -1,6 +1,7 @@
 /** What the two JSON files of a backup say. `docs/internals/formats/backup.md` describes them. */
 
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
+import { isModuleType } from "../../../protocol/key-types.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import {
   boolean,
@@ -13,6 +14,9 @@ import {
   whole,
 } from "../../../protocol/schema.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
+import { typeOf } from "../../data/collection-header.ts";
+import { fieldExpiryOf } from "../../data/field-expiry.ts";
+import type { KeyEntry } from "../../data/transaction.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { type Catalog, catalogSchema, count } from "./catalog.ts";
@@ -60,10 +64,21 @@ export interface GroupHead {
   readonly hasBatches?: boolean;
 }
 
-export interface SavedGroup extends GroupHead {
+/** The kinds of values in a snapshot or an archive that some earlier versions cannot restore. */
+export interface Contents {
+  /** Set if a field of a hash has a deadline. */
+  hasFieldDeadlines?: boolean;
+  /** Set if a key is a JSON document or a Bloom filter. */
+  hasModuleTypes?: boolean;
+}
+
+export function noteContents(contents: Contents, entry: Pick<KeyEntry, "isCollection" | "value">): void {
+  if (fieldExpiryOf(entry) !== undefined) contents.hasFieldDeadlines = true;
+  if (isModuleType(typeOf(entry))) contents.hasModuleTypes = true;
+}
+
+export interface SavedGroup extends GroupHead, Readonly<Contents> {
   readonly file: FileSummary;
-  /** Set if a field of a hash in the file has a deadline. */
-  readonly hasFieldDeadlines?: boolean;
 }
 
 /** The records of a leaderless keyspace. */
@@ -80,7 +95,7 @@ export interface FileSummary {
 }
 
 /** How far the changes after the snapshots are archived. */
-export interface Archive {
+export interface Archive extends Readonly<Contents> {
   /** The id of the backup. */
   readonly id: string;
   /** A random number of the process that appends to it. */
@@ -95,8 +110,6 @@ export interface Archive {
    * The latest commit time of a transaction across groups in the files. Those after `untilMs` may lack parts.
    */
   readonly commitMs?: number;
-  /** Set if a change in the files gives a field of a hash a deadline. */
-  readonly hasFieldDeadlines?: boolean;
   /** The cluster and its epoch, as the change feed names them. */
   readonly history: string;
   readonly positions: readonly ArchivePosition[];
@@ -123,9 +136,11 @@ export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
 
 /**
  * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a
- * transaction across groups, and its nodes would misread a hash whose fields have deadlines.
+ * transaction across groups, and its nodes would misread a hash whose fields have deadlines. Versions before
+ * 0.6.0 do not read the third, because they do not know documents and filters.
  */
 export function formatOf(content: Manifest | Archive): number {
+  if (("groups" in content ? content.groups : [content]).some((part) => part.hasModuleTypes)) return 3;
   if ("groups" in content)
     return needsArchive(content) || content.groups.some((group) => group.hasFieldDeadlines) ? 2 : 1;
   return content.commitMs !== undefined || content.hasFieldDeadlines ? 2 : 1;
@@ -175,7 +190,14 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
   clusterId: text,
   shards: whole(1, SHARDS_MAX),
   catalog: catalogSchema,
-  groups: list(record<SavedGroup>({ ...GROUP_HEAD_FIELDS, file, hasFieldDeadlines: optional(boolean) })),
+  groups: list(
+    record<SavedGroup>({
+      ...GROUP_HEAD_FIELDS,
+      file,
+      hasFieldDeadlines: optional(boolean),
+      hasModuleTypes: optional(boolean),
+    }),
+  ),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
   hasArchive: boolean,
   isOneMoment: optional(boolean),
@@ -190,6 +212,7 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   untilMs: count,
   commitMs: optional(count),
   hasFieldDeadlines: optional(boolean),
+  hasModuleTypes: optional(boolean),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

@@ -1,7 +1,7 @@
 import type { PageRow, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { BufferPool } from "../../data/buffer-pool.ts";
-import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
+import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
 import { overflowPageOf } from "../../data/tree/fields.ts";
 import { Page, ROOT } from "../../data/tree/page.ts";
 
@@ -25,7 +25,7 @@ const PLAIN_LEAF: Links = { height: 0, children: [], overflows: [] };
 /**
  * Checks that the collections in a snapshot have all their pages. Checksums do not show that if the pages
  * were missing when the file was written, and a node stops when it reads such a collection. The check keeps
- * the roots of one shard and the page numbers of one collection.
+ * the roots of one shard and the page numbers of one collection. A JSON document has no tree.
  */
 export class PageCheck {
   readonly #refuse: (finding: string) => never;
@@ -51,7 +51,7 @@ export class PageCheck {
     if (row.shard !== this.#shard) this.finish();
     this.#shard = row.shard;
     if (row.kind === "page") this.#addPage(row);
-    else if (row.isCollection) {
+    else if (row.isCollection && typeOf(row) !== "json") {
       const links = linksOf(this.#buffers, row.value.subarray(headerBytesOf(row.value)));
       if (links !== PLAIN_LEAF)
         this.#roots.set(`${row.keyspace}/${usageOf(row.value).id}`, { key: new Uint8Array(row.key), links });

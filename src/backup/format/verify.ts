@@ -2,11 +2,11 @@ import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { usageOf } from "../../data/collection-header.ts";
-import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
 import type { Catalog } from "./catalog.ts";
+import { type Contents, noteContents } from "./manifest.ts";
 import { PageCheck } from "./page-check.ts";
 import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "./reader.ts";
 
@@ -20,8 +20,8 @@ export interface BackupReport {
    * restored cluster continues above it.
    */
   readonly revisionMax: number;
-  /** The JSON files lack this fact if version 0.3.0 wrote them. */
-  readonly hasFieldDeadlines: boolean;
+  /** The JSON files lack these facts if an earlier version wrote them. */
+  readonly contents: Readonly<Contents>;
   /** The earliest first. */
   readonly events: readonly DeletionEvent[];
   /** The flushes of each keyspace, which `events` combines. */
@@ -93,7 +93,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     keys,
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
-    hasFieldDeadlines: history.hasFieldDeadlines,
+    contents: history.contents,
     events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
     flushes: history.flushes,
     keyspaces: history.keyspaces(),
@@ -117,7 +117,7 @@ class History {
   writes = 0;
   revisionMax = 0;
   lastWriteMs = 0;
-  hasFieldDeadlines = false;
+  readonly contents: Contents = {};
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
 
@@ -144,7 +144,7 @@ class History {
    */
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
-    this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
+    noteContents(this.contents, { value, isCollection: true });
   }
 
   keyspaces(): Keyspace[] {

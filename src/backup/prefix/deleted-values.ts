@@ -36,7 +36,7 @@ export class DeletedValues {
   observe(mutation: Mutation, name: Uint8Array): void {
     if (mutation.kind === "clear")
       for (const [key, entry] of this.#values.entries(name)) this.#save(concatBytes([name, key]), entry);
-    if (mutation.kind === "delete" && mutation.event === "del") {
+    if (mutation.kind === "delete" && (mutation.event === "del" || mutation.event === "json.del")) {
       const entry = this.#values.get(name);
       // A command that removes the last element, such as LPOP, reports its own event and then deletes the
       // key.

@@ -116,10 +116,15 @@ async function prepare(
     target.check(catalogFor(found, supported(found.manifest.catalog), options)),
   );
   job.progress.end();
-  if (report.hasFieldDeadlines && !Client.runnerOf(client).hasFieldExpiry)
+  if (report.contents.hasFieldDeadlines && !Client.runnerOf(client).hasFieldExpiry)
     throw new JobError(
       "NEWER_FORMAT",
       `the backup has hash fields that expire, and the ${NEEDS_FIELD_EXPIRY}`,
+    );
+  if (report.contents.hasModuleTypes && !featuresAt(() => featureLevel).isActive("documents"))
+    throw new JobError(
+      "NEWER_FORMAT",
+      "the backup has JSON documents or Bloom filters, which need feature level 6; upgrade all nodes of the cluster",
     );
   const original = catalogUntil({ backup, report }, untilMs);
   const saved = supported(original);
@@ -196,7 +201,7 @@ function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
 async function warningsAbout(
   client: Client,
   backup: Backup,
-  { events, hasFieldDeadlines }: BackupReport,
+  { events, contents }: BackupReport,
   saved: Catalog,
   untilMs: number,
 ): Promise<string[]> {
@@ -213,7 +218,7 @@ async function warningsAbout(
   const aheadSeconds = Math.floor(
     Math.max(...backup.manifest.groups.map(({ clockMs, wallMs }) => clockMs - wallMs)) / 1000,
   );
-  if (hasFieldDeadlines && aheadSeconds > 0)
+  if (contents.hasFieldDeadlines && aheadSeconds > 0)
     warnings.push(
       `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
     );

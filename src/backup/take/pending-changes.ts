@@ -1,10 +1,9 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { logIndex } from "../../../protocol/ids.ts";
 import type { LoggedRecord } from "../../../protocol/log/logged-record.ts";
-import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import type { LogPage } from "../../watch/log-reader.ts";
 import { type Change, encodeChange } from "../format/blocks.ts";
-import type { ArchivePosition } from "../format/manifest.ts";
+import { type ArchivePosition, type Contents, noteContents } from "../format/manifest.ts";
 
 interface Group {
   readonly position: ArchivePosition;
@@ -24,8 +23,8 @@ export class PendingChanges {
   lastMs = 0;
   /** The latest commit time of a transaction across groups that was added. */
   commitMs = 0;
-  /** Whether a hash with deadlines of fields was added. Its first deadline always comes with a put. */
-  hasFieldDeadlines = false;
+  /** What was added. A new key, and the first deadline of a field, always come with a put. */
+  readonly contents: Contents = {};
   /** By first shard. */
   readonly #groups = new Map<number, Group>();
   readonly #writer = new ByteWriter();
@@ -64,9 +63,8 @@ export class PendingChanges {
         timeMs: record.commitMs ?? timeMs,
       });
       this.commitMs = Math.max(this.commitMs, record.commitMs ?? 0);
-      this.hasFieldDeadlines ||= record.mutations.some(
-        (it) => it.kind === "put" && fieldExpiryOf(it) !== undefined,
-      );
+      for (const mutation of record.mutations)
+        if (mutation.kind === "put") noteContents(this.contents, mutation);
     }
     const untilMs = Math.max(
       group.completeMs,

@@ -4,12 +4,17 @@ import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import type { Job } from "../../transfer/job.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
-import type { Manifest, SavedGroup, SavedRecords } from "../format/manifest.ts";
+import {
+  type Contents,
+  type Manifest,
+  noteContents,
+  type SavedGroup,
+  type SavedRecords,
+} from "../format/manifest.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 
 export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
@@ -76,14 +81,12 @@ class GroupSaver {
       if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;
-        let hasFieldDeadlines = false;
+        const contents: Contents = {};
         const parts = this.#counted(snapshot.parts(), (part) => {
-          hasFieldDeadlines ||= decodeRows(part).some(
-            (row) => row.kind === "value" && fieldExpiryOf(row) !== undefined,
-          );
+          for (const row of decodeRows(part)) if (row.kind === "value") noteContents(contents, row);
         });
         const file = await this.#files.write(name, parts);
-        return hasFieldDeadlines ? { ...head, file, hasFieldDeadlines } : { ...head, file };
+        return { ...head, file, ...contents };
       } catch (error) {
         if (!isTransient(error) || attempt === ATTEMPTS_MAX) throw error;
         this.#job.warn(`saving the group of shard ${first} again: ${error.message}`);

@@ -214,6 +214,7 @@ export class ReplicaFactory {
     const sizeLimits = new GroupLimits(machine.data, layout, this.#deps.limits);
     const writes = {
       ...commands,
+      features,
       limits: sizeLimits,
       returnStats: this.#deps.stats.returns,
       log: env.log,

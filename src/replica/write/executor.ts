@@ -21,6 +21,7 @@
 import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
@@ -74,6 +75,7 @@ export interface ExecutorDependencies {
   >;
   /** The latest restore in the cluster metadata. */
   readonly restore: () => ClusterRestore | undefined;
+  readonly features: Features;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
@@ -146,7 +148,7 @@ export class Executor implements EntryBuilder {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
-    this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore);
+    this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
   }

@@ -1,4 +1,5 @@
-import { KEY_TYPES } from "../../../protocol/key-types.ts";
+import type { Features } from "../../../protocol/features.ts";
+import { KEY_TYPES, refusalOfType } from "../../../protocol/key-types.ts";
 import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import {
@@ -8,7 +9,7 @@ import {
   type PageMutation,
 } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
-import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
+import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
 import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";
 import { DataError } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
@@ -32,13 +33,21 @@ export class RestoredMutations {
   editedBytes = 0;
   readonly #data: GroupData;
   readonly #overlay: Overlay;
+  readonly #features: Features;
   readonly #baseRevision: number;
   readonly #areKeysNew: boolean;
   #loggedBytes = 0;
 
-  constructor(data: GroupData, overlay: Overlay, baseRevision: number, areKeysNew: boolean) {
+  constructor(
+    data: GroupData,
+    overlay: Overlay,
+    features: Features,
+    baseRevision: number,
+    areKeysNew: boolean,
+  ) {
     this.#data = data;
     this.#overlay = overlay;
+    this.#features = features;
     this.#baseRevision = baseRevision;
     this.#areKeysNew = areKeysNew;
   }
@@ -87,6 +96,8 @@ export class RestoredMutations {
     if (!put.isCollection) return;
     const hasHeader = value[0]! > 0 && value[0]! < KEY_TYPES.length && value.length > headerBytesOf(value);
     if (!hasHeader || this.#isFutureId(usageOf(value).id)) refuse(put, "has an invalid collection");
+    const refusal = refusalOfType(typeOf(put), this.#features);
+    if (refusal !== undefined) throw new DataError("BAD_REQUEST", refusal);
   }
 
   /** Whether this group or the coordinator could give the id to a new collection. */

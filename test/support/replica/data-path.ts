@@ -37,6 +37,7 @@ export function dataPathOf(
   const writes = {
     ...commands,
     machine,
+    features: featuresAt(level),
     log: new MemoryLog(),
     restore: () => undefined,
     returnStats: new ReturnStats(),
@@ -52,6 +53,6 @@ export function dataPathOf(
       feedSizes: DEFAULT_FEED_SIZES,
     }),
     executor: new Executor(writes),
-    legacy: new LegacyExecutor(writes, featuresAt(level)),
+    legacy: new LegacyExecutor(writes, writes.features),
   };
 }
