@@ -30,7 +30,10 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
   hyperloglog: ["HyperLogLog"],
   geo: ["Geospatial indexes"],
   json: ["JSON documents"],
-  bloom: ["Bloom filters"],
+  bloom: [
+    "Bloom filters",
+    "[Bloom filters](bloom-filters.md) describes their size, their limits, and how to copy one.",
+  ],
   transactions: ["Transactions", "See also [transactions](../redis.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../redis.md#scripts) in the manual."],
   pubsub: [

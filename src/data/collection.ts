@@ -105,15 +105,15 @@ export class Collection {
   /**
    * Writes the changes to the transaction, with the keyspace notification `event`. As in Redis, an empty
    * collection is deleted, unless its type has `survivesEmpty`. Do not call `save` again after it has deleted
-   * the key.
+   * the key. See `ROOT_EDITS_MAX` for `rootEditsMax`.
    */
-  save(event: EventName): void {
+  save(event: EventName, rootEditsMax = ROOT_EDITS_MAX): void {
     // Mark the collection as edited until the save is complete. If the transaction refuses a part of the
     // changes, the mark stays, and no later command reuses the half-saved collection.
     this.#decoded.isEdited = true;
     this.#pages.save();
     if (this.tree.root.length === 0 && !KEY_TYPE_ROWS[this.type].survivesEmpty) this.#delete(event);
-    else this.#saveMetadata(event);
+    else this.#saveMetadata(event, rootEditsMax);
   }
 
   /**
@@ -140,7 +140,7 @@ export class Collection {
     transaction.delete(this.#key, "del", !isNew);
   }
 
-  #saveMetadata(event: EventName): void {
+  #saveMetadata(event: EventName, rootEditsMax: number): void {
     const { type, state } = this;
     const { root } = this.tree;
     const { edits } = root;
@@ -155,7 +155,7 @@ export class Collection {
     // The expiry index lists a hash under its earliest deadline, and a splice does not update the index. So
     // if the earliest deadline among the fields has changed, the key's whole value must be written.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
-    if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
+    if (edits === undefined || edits.length > rootEditsMax || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);
       if (headerBytes === 0) transaction.putCollection(key, metadata, deadline, event);
       else transaction.replaceMetadata(key, metadata, deadline, firstDeadlineOfKey(deadline, before), event);

@@ -111,6 +111,11 @@ const EVENTS = {
   keymiss: { type: "any", class: "m" },
   new: { type: "any", class: "n" },
 
+  // Redis publishes no event for a Bloom filter. A watch needs these names to learn the type of the key.
+  "bf.add": { type: "bloom", class: undefined },
+  "bf.loadchunk": { type: "bloom", class: undefined },
+  "bf.reserve": { type: "bloom", class: undefined },
+
   /** `FLUSH_EVENT` */
   flushdb: { type: "any", class: undefined },
   /** `NO_EVENT`. A watch reports it for changes of pending entries, such as XACK makes. */

@@ -8,6 +8,8 @@ export interface Reply {
   /** `text` begins with the error code. A command that fails throws `CommandError` instead. */
   error(text: string): void;
   integer(value: number | bigint): void;
+  /** In RESP2, the integer 1 or 0. */
+  boolean(value: boolean): void;
   /** `text`: the digits, if they differ from those of `formatDouble`. */
   double(value: number, text?: string): void;
   /** Copies `bytes`, or a range of them. */

@@ -117,6 +117,7 @@ const ENLARGE: Readonly<Record<KeyType, (key: string) => Commands>> = {
 
 /** Repeats the last element of a command such as HDEL, so that its elements are prefetched. */
 function withTwoElements({ command }: CommandSample, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  if (command.arity > 0) return args;
   const [, width] = command.row.elements?.(args) ?? [0, 0];
   return [...args, ...args.slice(args.length - width)];
 }

@@ -126,6 +126,13 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "client|unblock": ["999999999"],
   "client|kill": ["ID 999999999"],
   "client|tracking": ["OFF"],
+  "bf.reserve": ["<write> 0.001 1000 EXPANSION 4"],
+  "bf.add bf.madd": ["<write> 8"],
+  "bf.insert": ["<write> ITEMS 8", "<write> CAPACITY 1000 ERROR 0.001 NONSCALING ITEMS 8"],
+  "bf.exists bf.mexists": ["<read> 7"],
+  "bf.card bf.info bf.debug": ["<read>"],
+  "bf.scandump": ["<read> 0", "<read> 1"],
+  "bf.loadchunk": ["<write> 2 7"],
   "client|caching": ["YES"],
   "client|pause": ["0 WRITE"],
   "client|no-touch client|no-evict client|reply": ["ON"],
@@ -147,8 +154,12 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "info monitor lolwut shutdown bgsave failover client|list command|list acl|cat acl|log acl|genpass": [""],
 };
 
-/** Supported commands whose samples fail, because they need an earlier command or the id of a node. */
+/**
+ * Supported commands whose samples fail, because they need an earlier command, a missing key or the id of a
+ * node.
+ */
 const ERRORS: Readonly<Record<string, RegExp>> = {
+  "bf.reserve": /item exists/,
   "client|caching": /tracking mode/,
   "exec discard": /without MULTI/,
   "cluster|replicas cluster|slaves": /Unknown node/,
@@ -163,6 +174,7 @@ const KEY_TYPES: Readonly<Record<string, KeyType>> = {
   geo: "zset",
   stream: "stream",
   hyperloglog: "hyperloglog",
+  bloom: "bloom",
 };
 
 const CHANGES_CONNECTION = /^([ps]?subscribe|monitor|multi|watch|select|auth|reset|quit|readonly)$/;

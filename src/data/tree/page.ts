@@ -184,6 +184,11 @@ export class Page {
     this.#edit(this.#offsets[index + 1]! - CHILD_BYTES, U48, bytes, this.size);
   }
 
+  /** Overwrites the byte at the offset `at`, which must belong to the content of a field. */
+  setByte(at: number, byte: number): void {
+    this.#edit(at, 1, Uint8Array.of(byte), this.size);
+  }
+
   /** Replaces `count` items from `index` on with encoded items. The caller must not modify `items` later. */
   replaceItems(index: number, count: number, items: Uint8Array): void {
     this.replace(index, this.keyAt(index), this.keyAt(index + count), items);

@@ -13,7 +13,7 @@
 import { mergeUnderfull, PAGE_LIMITS, type PageLimits, splitOverfull } from "./balance.ts";
 import { Cursor } from "./cursor.ts";
 import { encodeItem, encodeValue, type ItemTest, releaseField, releaseItems } from "./fields.ts";
-import { NO_BYTES, type Page } from "./page.ts";
+import { FIELD_HEADER_BYTES, NO_BYTES, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 import { Path } from "./path.ts";
 import { removeItems } from "./removal.ts";
@@ -62,6 +62,15 @@ export class Tree {
       this.#insert(path, key, value);
     } else this.#setValue(path, value);
     return isNew;
+  }
+
+  /**
+   * Changes one byte of a value, and logs only that byte. The value must exist, and not be in an overflow
+   * page.
+   */
+  setByte(key: Uint8Array, offset: number, byte: number): void {
+    const { leaf, index } = this.#toKey(key);
+    this.#cache.editing(leaf).setByte(leaf.valueAt(index) + FIELD_HEADER_BYTES + offset, byte);
   }
 
   /** Returns whether the key existed. */

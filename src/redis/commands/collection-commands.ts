@@ -1,4 +1,5 @@
 import type { CommandRow } from "../command.ts";
+import { BLOOM_COMMANDS } from "./bloom-filters.ts";
 import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
 import { GEO_COMMANDS } from "./geo.ts";
 import { GEO_SEARCH_COMMANDS } from "./geo-searches.ts";
@@ -22,6 +23,7 @@ import { STREAM_RELEASE_COMMANDS } from "./stream-release.ts";
 import { STREAM_COMMANDS } from "./streams.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
+  ...BLOOM_COMMANDS,
   ...HASH_COMMANDS,
   ...FIELD_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,

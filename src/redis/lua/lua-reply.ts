@@ -45,6 +45,12 @@ export class LuaReply implements Reply {
     this.#pushed();
   }
 
+  boolean(value: boolean): void {
+    if (this.protocolVersion === 2) this.#stack.pushNumber(Number(value));
+    else this.#stack.pushBoolean(value);
+    this.#pushed();
+  }
+
   double(value: number, text?: string): void {
     if (this.protocolVersion === 2) this.#stack.pushText(text ?? formatDouble(value));
     else {

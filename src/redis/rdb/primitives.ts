@@ -11,7 +11,7 @@
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { formatInt64, parseInt64 } from "../../data/integer.ts";
 import { type ByteSource, readSigned, viewOf } from "./byte-source.ts";
-import { decompress, LZF_RATIO_MAX } from "./lzf.ts";
+import { decompress, decompressInParts, LZF_RATIO_MAX } from "./lzf.ts";
 import { malformed, RdbError } from "./value.ts";
 
 const UINT32 = 0x80;
@@ -49,12 +49,27 @@ export class RdbInput {
     const packedLength = this.count();
     const length = this.count();
     const packed = source.bytes(packedLength);
-    if (length > packedLength * LZF_RATIO_MAX) malformed(IMPOSSIBLE_LENGTH);
-    this.#expandedBytes += length;
-    if (this.#expandedBytes > this.#expandedBytesMax) {
-      throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
-    }
+    this.#countExpansion(packedLength, length);
     return decompress(packed, length);
+  }
+
+  /**
+   * Reads a string that may exceed memory, in parts of at most `partBytes`. The string must not be stored as
+   * an integer.
+   */
+  *stringParts(partBytes: number): Generator<Uint8Array, void> {
+    const { source } = this;
+    const first = source.byte();
+    if (first !== COMPRESSED) {
+      for (let rest = Number(this.#integer(first)); rest > 0; rest -= partBytes)
+        yield source.bytes(Math.min(rest, partBytes));
+      return;
+    }
+    const packedLength = this.count();
+    const length = this.count();
+    source.skip(packedLength);
+    this.#countExpansion(packedLength, length);
+    yield* decompressInParts(source.range(source.offset - packedLength, source.offset), length, partBytes);
   }
 
   /**
@@ -72,6 +87,14 @@ export class RdbInput {
     const length = first === COMPRESSED ? this.count() : stored;
     this.source.skip(stored);
     return length > stored * LZF_RATIO_MAX ? malformed(IMPOSSIBLE_LENGTH) : length;
+  }
+
+  #countExpansion(packedLength: number, length: number): void {
+    if (length > packedLength * LZF_RATIO_MAX) malformed(IMPOSSIBLE_LENGTH);
+    this.#expandedBytes += length;
+    if (this.#expandedBytes > this.#expandedBytesMax) {
+      throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
+    }
   }
 
   #integer(first: number): number | bigint {

@@ -1,4 +1,5 @@
 import { isMultiBlock, type Step } from "../../../protocol/client/call-codec.ts";
+import { BloomFilter } from "../../data/bloom/filter.ts";
 import { DataError } from "../../data/errors.ts";
 import { openHash } from "../../data/hash.ts";
 import { openSet } from "../../data/set.ts";
@@ -27,7 +28,10 @@ export function prefetchElements(step: Step, commands: CommandFinder, transactio
   for (const args of isMultiBlock(step) ? step.commands : [step]) {
     const command = commandOf(commands, args);
     const [first, width] = command?.row.elements?.(args) ?? [args.length, 1];
-    if (first + width >= args.length || scope.misses >= MISSES_MAX) continue;
+    // The command itself fetches the page of a single element. But an item of a Bloom filter has several
+    // pages.
+    const fewest = command?.row.group === "bloom" ? 1 : 2;
+    if (first + fewest * width > args.length || scope.misses >= MISSES_MAX) continue;
     const lookUp = attempt(() => open(transaction, command!, args[1]!));
     if (lookUp === undefined) continue;
     for (let at = first; at + width <= args.length && scope.misses < MISSES_MAX; at += width)
@@ -44,6 +48,10 @@ function open(transaction: Transaction, { row, isWrite }: Command, key: Uint8Arr
   if (row.group === "set") {
     const set = openSet(transaction, key);
     return set && (([member]) => set.has(member!));
+  }
+  if (row.group === "bloom") {
+    const filter = BloomFilter.open(transaction, key);
+    return filter && (([item]) => filter.prefetch(item!, isWrite, attempt));
   }
   const set = openSortedSet(transaction, key);
   if (set === undefined) return undefined;
