@@ -6,7 +6,7 @@
 import { afterEach, test } from "bun:test";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { COMMAND_SAMPLES } from "../generated/command-samples.ts";
-import { createKey, type KeyType } from "../generated/key-types.ts";
+import { createKey, type KeyType, needsModule } from "../generated/key-types.ts";
 import { eventually } from "../support/eventually.ts";
 import { expectCopyOf, FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { empty } from "../support/redis-round-trip.ts";
@@ -61,7 +61,8 @@ const FURTHER_FORMS: Partial<Record<KeyType, string>> = {
 
 /** The other tests of `--follow` cover the commands without keys. */
 const SAMPLES = COMMAND_SAMPLES.filter(
-  ({ command, keyUses }) => command.row.flags.includes("write") && keyUses.length > 0,
+  ({ command, keyUses, type }) =>
+    command.row.flags.includes("write") && keyUses.length > 0 && !needsModule(type),
 );
 const [, , , DUMP] = SAMPLES.find(({ command }) => command.name === "restore")!.args({
   keys: ["", ""],

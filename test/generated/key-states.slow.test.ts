@@ -29,7 +29,7 @@ import {
   REFUSAL,
   statesIn,
 } from "./key-states.ts";
-import { COLLECTION_TYPES, type KeyType } from "./key-types.ts";
+import { COLLECTION_TYPES, type KeyType, needsModule } from "./key-types.ts";
 
 const KEY_COMMANDS = COMMAND_SAMPLES.filter(({ keyUses }) => keyUses.length > 0);
 const PATHS = ["alone", "multi", "script"] as const;
@@ -112,6 +112,8 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
       }),
     )
       .filter(({ sample, type }) => hasRedis72 || (type === "string" && sample.type === "string"))
+      // A leaderless keyspace must refuse these commands, so Redis need not execute them.
+      .filter(({ sample }) => !isRaft || !needsModule(sample.type))
       // The newer server describes a stream with more fields.
       .filter(({ sample, type }) => !isNewer(sample) || (newerRedis !== undefined && type !== "stream"));
     if (isRaft && state === "expiring")

@@ -52,10 +52,11 @@ const TYPES = {
 
 export type KeyType = keyof typeof TYPES;
 
+/** Whether redis-server has the type only with a module, which the tests do not install. */
+export const needsModule = (type: KeyType): type is "json" | "bloom" => type === "json" || type === "bloom";
+
 /** The collections that redis-server has without modules. */
-export const COLLECTION_TYPES = KEY_TYPES.filter(
-  (type) => type !== "string" && type !== "json" && type !== "bloom",
-);
+export const COLLECTION_TYPES = KEY_TYPES.filter((type) => type !== "string" && !needsModule(type));
 
 /** The commands that replace a key. */
 export function createKey(type: KeyType, key: Word, element: Word): Commands {
