@@ -6,6 +6,7 @@ import {
   CLOSE_OBJECT,
   COLON,
   COMMA,
+  checkedReplySize,
   endOfString,
   OPEN_ARRAY,
   OPEN_OBJECT,
@@ -20,20 +21,24 @@ export interface Layout {
   readonly space: Uint8Array;
 }
 
-/** The caller owns the result. Its size is reported to `work` before it is allocated. */
+/** The caller owns the result. Throws `JsonError` if it would be too large for a reply. */
 export function formatJson(text: Uint8Array, layout: Layout, work: Work): Uint8Array {
-  let size = 0;
-  forEachPiece(text, layout, work, (_bytes, start, end, times) => {
-    size += (end - start) * times;
-  });
-  work.hold(size);
-  const output = new Uint8Array(size);
+  const output = new Uint8Array(formattedSize(text, layout, work));
   let length = 0;
   forEachPiece(text, layout, work, (bytes, start, end, times) => {
     for (let i = 0; i < times && end > start; i++, length += end - start)
       copyBytes(output, length, bytes, start, end);
   });
   return output;
+}
+
+/** The length of the result of `formatJson`. */
+export function formattedSize(text: Uint8Array, layout: Layout, work: Work): number {
+  let size = 0;
+  forEachPiece(text, layout, work, (_bytes, start, end, times) => {
+    size = checkedReplySize(size + (end - start) * times);
+  });
+  return size;
 }
 
 function forEachPiece(

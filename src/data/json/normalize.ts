@@ -7,7 +7,7 @@ import { isUtf8 } from "node:buffer";
 import { utf8 } from "../../lib/bytes.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { SAFE_DIGITS } from "../integer.ts";
-import { HELD_ITEM_BYTES, UNMETERED, type Work } from "../work-meter.ts";
+import { UNMETERED, type Work } from "../work-meter.ts";
 import { formatNumber, parseNumber } from "./number.ts";
 import {
   BACKSLASH,
@@ -18,16 +18,13 @@ import {
   DEPTH_MAX,
   DOCUMENT_BYTES_MAX,
   documentTooLarge,
-  firstChild,
   JsonError,
   latin1Of,
-  nameOf,
-  nextSibling,
+  membersByName,
   OPEN_ARRAY,
   OPEN_OBJECT,
   QUOTE,
   rootOf,
-  type Value,
 } from "./text.ts";
 
 export const NOT_UTF8 = "Couldn't parse as UTF-8 string";
@@ -132,12 +129,7 @@ class Normalizer {
 
   /** Rewrites the object that begins at `start` and ends the output. */
   #removeRepeatedNames(start: number): void {
-    const work = this.#work;
-    const object = rootOf(this.#output.slice(start, this.#length));
-    const members = new Map<string, Value>();
-    for (let member = firstChild(object, work); member !== undefined; member = nextSibling(member, work))
-      members.set(latin1Of(nameOf(member)), member);
-    work.charge(members.size * HELD_ITEM_BYTES);
+    const members = membersByName(rootOf(this.#output.slice(start, this.#length)), this.#work);
     this.#length = start + 1;
     for (const { text, nameStart, end } of members.values()) {
       copyBytes(this.#output, this.#length, text, nameStart, end);

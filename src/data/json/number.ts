@@ -3,6 +3,9 @@
  * a `bigint` here, or a finite double. The text of a double always has a point or an exponent.
  */
 
+import { isInt64 } from "../integer.ts";
+import { JsonError } from "./text.ts";
+
 export type JsonNumber = bigint | number;
 
 const INTEGER = /^(0|-?[1-9]\d{0,19})$/;
@@ -13,7 +16,7 @@ export function parseNumber(text: string): JsonNumber {
   return integer !== undefined && isJsonInteger(integer) ? integer : Number(text);
 }
 
-export function isJsonInteger(value: bigint): boolean {
+function isJsonInteger(value: bigint): boolean {
   return value >= -0x8000_0000_0000_0000n && value <= 0xffff_ffff_ffff_ffffn;
 }
 
@@ -24,4 +27,35 @@ export function formatNumber(value: JsonNumber): string {
   const magnitude = Math.abs(value);
   if (magnitude < 1e-5 || magnitude >= 1e16) return value.toExponential().replace("+", "");
   return Number.isInteger(value) ? `${value}.0` : String(value);
+}
+
+export type Operation = "add" | "multiply" | "power";
+
+/**
+ * Calculates with integers if both operands are signed 64-bit integers, and else with doubles. Redis stores
+ * arrays of integers in a form that also calculates up to 2^64 - 1, which `allowsUnsigned` selects. Throws
+ * `JsonError` if the result is out of range.
+ */
+export function calculate(
+  operation: Operation,
+  a: JsonNumber,
+  b: JsonNumber,
+  allowsUnsigned: boolean,
+): JsonNumber {
+  const fits = allowsUnsigned ? isJsonInteger : isInt64;
+  if (typeof a === "bigint" && typeof b === "bigint" && fits(a) && fits(b)) {
+    const result = operation === "add" ? a + b : operation === "multiply" ? a * b : power(a, b);
+    if (result === undefined || !fits(result)) throw new JsonError("ERR numeric overflow");
+    return result;
+  }
+  const [x, y] = [Number(a), Number(b)];
+  const result = operation === "add" ? x + y : operation === "multiply" ? x * y : x ** y;
+  if (!Number.isFinite(result)) throw new JsonError("ERR result is not a number");
+  return result;
+}
+
+function power(base: bigint, exponent: bigint): bigint | undefined {
+  if (exponent < 0n || exponent > 0xffff_ffffn) return undefined;
+  // Beyond 64, only the parity matters: the result is 0, 1 or -1, or it overflows.
+  return base ** (exponent > 64n ? 64n + (exponent % 2n) : exponent);
 }

@@ -12,6 +12,8 @@ import type { Work } from "../work-meter.ts";
 export const DEPTH_MAX = 127;
 /** The text shares the limit of a value with the header that precedes it. */
 export const DOCUMENT_BYTES_MAX = VALUE_BYTES_MAX - STATE_OFFSET;
+/** Repeated matches and white space can make a reply much larger than its document. */
+export const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 
 export const QUOTE = 0x22;
 export const COMMA = 0x2c;
@@ -29,6 +31,13 @@ export class JsonError extends Error {
 
 export function documentTooLarge(): JsonError {
   return new JsonError(`ERR a JSON document may have at most ${DOCUMENT_BYTES_MAX} bytes`);
+}
+
+/** Returns `bytes`, or throws `JsonError` if a reply cannot hold that much text. */
+export function checkedReplySize(bytes: number): number {
+  if (bytes > REPLY_BYTES_MAX)
+    throw new JsonError(`ERR a reply may have at most ${REPLY_BYTES_MAX} bytes of JSON`);
+  return bytes;
 }
 
 /** The bytes `text[start, end)`. */
@@ -70,6 +79,10 @@ export function kindOf({ text, start }: Value): Kind {
   }
 }
 
+export function isContainer({ text, start }: Value): boolean {
+  return text[start] === OPEN_OBJECT || text[start] === OPEN_ARRAY;
+}
+
 /** A view of the value's text. */
 export function bytesOf({ text, start, end }: Range): Uint8Array {
   return text.subarray(start, end);
@@ -82,8 +95,7 @@ export function isTrue({ text, start }: Value): boolean {
 /** The first element or member. Returns `undefined` if there is none, or if `parent` is a scalar. */
 export function firstChild(parent: Value, work: Work): Value | undefined {
   const { text, start, end, depth } = parent;
-  const isContainer = text[start] === OPEN_OBJECT || text[start] === OPEN_ARRAY;
-  return isContainer && end - start > 2 ? childAt(text, start + 1, depth + 1, work) : undefined;
+  return isContainer(parent) && end - start > 2 ? childAt(text, start + 1, depth + 1, work) : undefined;
 }
 
 export function nextSibling({ text, end, depth }: Value, work: Work): Value | undefined {
@@ -116,6 +128,14 @@ export function memberNamed(object: Value, name: Uint8Array, work: Work): Value 
     at = next;
   }
   return undefined;
+}
+
+/** The members of an object in their order, by the `latin1Of` their names. */
+export function membersByName(object: Value, work: Work): Map<string, Value> {
+  const members = new Map<string, Value>();
+  for (let member = firstChild(object, work); member !== undefined; member = nextSibling(member, work))
+    members.set(latin1Of(nameOf(member)), member);
+  return members;
 }
 
 /** The name of a member, as a string value. */

@@ -4,6 +4,10 @@ import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
 import { GEO_COMMANDS } from "./geo.ts";
 import { GEO_SEARCH_COMMANDS } from "./geo-searches.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
+import { JSON_ARRAY_COMMANDS } from "./json-arrays.ts";
+import { JSON_READ_COMMANDS } from "./json-reads.ts";
+import { JSON_SCALAR_COMMANDS } from "./json-scalars.ts";
+import { JSON_WRITE_COMMANDS } from "./json-writes.ts";
 import { LIST_POP_COMMANDS } from "./list-pops.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_OPERATION_COMMANDS } from "./set-operations.ts";
@@ -45,4 +49,8 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...STREAM_RELEASE_COMMANDS,
   XGROUP,
   XINFO,
+  ...JSON_WRITE_COMMANDS,
+  ...JSON_READ_COMMANDS,
+  ...JSON_SCALAR_COMMANDS,
+  ...JSON_ARRAY_COMMANDS,
 ];

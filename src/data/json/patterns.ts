@@ -1,0 +1,66 @@
+/**
+ * The regular expressions of filters. RE2 takes time in proportion to the length of the string times the size
+ * of the compiled expression. The work meter cannot interrupt it, so both factors are checked beforehand.
+ */
+import type { RE2JS } from "re2js";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import type { Work } from "../work-meter.ts";
+import { contentOf, JsonError, type Value } from "./text.ts";
+
+export const PATTERN_BYTES_MAX = 512;
+/** The limit on the bytes of one string times the instructions of its expression. */
+export const MATCH_STEPS_MAX = 4 * 1024 * 1024;
+/** The estimated memory of a compiled expression with its automaton, and of each of its instructions. */
+const PATTERN_HELD_BYTES = 256 * 1024;
+const INSTRUCTION_HELD_BYTES = 256;
+/** A step takes as long as copying about this many bytes. */
+const STEP_BYTES = 64;
+
+/** Compiles each expression once for the evaluation of one path. */
+export class Patterns {
+  readonly #compiled = new Map<string, RE2JS | undefined>();
+  readonly #work: Work;
+
+  constructor(work: Work) {
+    this.#work = work;
+  }
+
+  /** Whether a part of `string` matches. As in Redis, an invalid expression matches nothing. */
+  matches(string: Value, pattern: Value): boolean {
+    const expression = this.#expressionOf(contentOf(pattern, this.#work));
+    if (expression === undefined) return false;
+    const content = contentOf(string, this.#work);
+    const steps = (content.length + 1) * expression.programSize();
+    if (steps > MATCH_STEPS_MAX)
+      throw new JsonError(
+        `ERR the regular expression is too complex for a string of ${content.length} bytes`,
+      );
+    this.#work.charge(steps * STEP_BYTES);
+    return expression.test(fromUtf8(content));
+  }
+
+  #expressionOf(pattern: Uint8Array): RE2JS | undefined {
+    if (pattern.length > PATTERN_BYTES_MAX)
+      throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
+    const source = fromUtf8(pattern);
+    if (!this.#compiled.has(source)) {
+      const expression = compile(source);
+      const bytes = PATTERN_HELD_BYTES + (expression?.programSize() ?? 0) * INSTRUCTION_HELD_BYTES;
+      this.#work.hold(bytes);
+      this.#work.charge(bytes);
+      this.#compiled.set(source, expression);
+    }
+    return this.#compiled.get(source);
+  }
+}
+
+function compile(source: string): RE2JS | undefined {
+  // Most nodes never need the library, so they do not load it at their start.
+  const library: typeof import("re2js") = require("re2js");
+  try {
+    return library.RE2JS.compile(source);
+  } catch (error) {
+    if (error instanceof library.RE2JSException) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,157 @@
+/** What the commands of JSON documents share. `src/data/json/document.ts` has an overview. */
+import { DataError } from "../../data/errors.ts";
+import type { EventName } from "../../data/events.ts";
+import { type Document, editDocument, openDocument } from "../../data/json/document.ts";
+import { type Edit, editEach } from "../../data/json/edits.ts";
+import { LEGACY_ROOT, type Path, parsePath } from "../../data/json/path.ts";
+import { select } from "../../data/json/select.ts";
+import { JsonError, type Kind, kindOf, type Value } from "../../data/json/text.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+import type { Arguments } from "../arguments.ts";
+import type { CommandRow, Execute } from "../command.ts";
+import { CommandError } from "../errors.ts";
+import { expectType } from "../expect-type.ts";
+import { keyAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
+
+/** A filter in a path reveals values, so even a command that only counts needs the permission to read. */
+export const READ = [keyAt(1, "RO", "access")];
+export const UPDATE = [keyAt(1, "RW", "update")];
+export const READ_AND_UPDATE = [keyAt(1, "RW", "access", "update")];
+
+export const NO_KEY = "ERR could not perform this operation on a key that doesn't exist";
+export const NO_PATH = "ERR Path does not exist";
+/** Redis sends this text without a code. */
+const WRONG_TYPE = "WRONGTYPE Existing key has wrong Redis type";
+
+/** Completes the rows. Each write checks the feature, and a `JsonError` becomes the command's reply. */
+export function jsonCommands(rows: readonly CollectionRow[]): readonly CommandRow[] {
+  return collectionCommands(
+    "json",
+    "json",
+    rows.map((row) => ({
+      ...row,
+      feature: "documents",
+      execute: guarded(row.execute!, row.flags.includes("write")),
+    })),
+  );
+}
+
+function guarded(execute: Execute, isWrite: boolean): Execute {
+  return (transaction, args, reply, environment) => {
+    if (isWrite) expectType(environment, "json");
+    try {
+      return execute(transaction, args, reply, environment);
+    } catch (error) {
+      if (error instanceof JsonError) throw new CommandError(error.message);
+      throw isWrongType(error) ? new CommandError(WRONG_TYPE) : error;
+    }
+  };
+}
+
+export function isWrongType(error: unknown): boolean {
+  return error instanceof DataError && error.response.error === "WRONG_TYPE";
+}
+
+/** The permission for a write whose path is its second argument. */
+export function useOfPath(args: Arguments): "write" | "both" {
+  return args.length > 2 && hasFilter(args[2]!) ? "both" : "write";
+}
+
+export function hasFilter(path: Uint8Array): boolean {
+  return /\[ *\?/.test(nameOfBytes(path));
+}
+
+/** Parses an optional path. The default is the legacy path of the root. */
+export function pathOf({ work }: Transaction, argument: Uint8Array | undefined): Path {
+  return argument === undefined ? LEGACY_ROOT : parsePath(argument, work);
+}
+
+export function existingDocument(transaction: Transaction, key: Uint8Array): Document {
+  const document = openDocument(transaction, key);
+  if (document === undefined) throw new CommandError(NO_KEY);
+  return document;
+}
+
+export function unexpectedKind(kind: Kind): string {
+  return `WRONGTYPE wrong type of path value - expected ${kind}`;
+}
+
+/** A read of one property of each match. */
+export interface Inspection {
+  /** The property exists only for values of this kind. */
+  readonly kind: Kind;
+  /** The error for a missing key with a JSONPath. With a legacy path, the reply is null. */
+  readonly noKey: string;
+  /** The errors for a legacy path. Without `noMatch`, the reply is null. */
+  readonly noMatch?: string;
+  readonly otherKind: string;
+  write(value: Value, reply: Reply, transaction: Transaction): void;
+}
+
+/** Executes `COMMAND key [path]`. With a JSONPath, the reply has a null for each match of another kind. */
+export function inspecting({ kind, noKey, noMatch, otherKind, write }: Inspection): Execute {
+  return (transaction, args, reply) => {
+    const path = pathOf(transaction, args[2]);
+    const document = openDocument(transaction, args[1]!);
+    if (document === undefined && !path.isLegacy) throw new CommandError(noKey);
+    const matches = document === undefined ? [] : select(path, document.root, transaction.work);
+    if (path.isLegacy) {
+      const [first] = matches;
+      if (first === undefined && document !== undefined && noMatch !== undefined)
+        throw new CommandError(noMatch);
+      if (first !== undefined && kindOf(first) !== kind) throw new CommandError(otherKind);
+    } else reply.arrayHeader(matches.length);
+    for (const match of path.isLegacy ? [matches[0]] : matches) {
+      if (match !== undefined && kindOf(match) === kind) write(match, reply, transaction);
+      else reply.nullBulk();
+    }
+  };
+}
+
+/**
+ * Edits the matches of one kind in an existing document. Returns the result of each match, or `undefined` for
+ * a match of another kind.
+ */
+export function editMatches<Result>(
+  transaction: Transaction,
+  key: Uint8Array,
+  path: Path,
+  kind: Kind,
+  event: EventName,
+  edit: (value: Value) => Edit<Result>,
+): (Result | undefined)[] {
+  const { work } = transaction;
+  const document = existingDocument(transaction, key);
+  const { splices, result } = editEach(select(path, document.root, work), work, (value) =>
+    kindOf(value) === kind ? edit(value) : undefined,
+  );
+  editDocument(transaction, key, document, splices, event);
+  return result;
+}
+
+/**
+ * Writes the results of `editMatches`. With a legacy path, the reply is only the last result. If there is
+ * none, the command fails with an error that ends in `otherwise`.
+ */
+export function writeResults<Result>(
+  reply: Reply,
+  { isLegacy }: Pick<Path, "isLegacy">,
+  results: readonly (Result | undefined)[],
+  otherwise: string,
+  write: (result: Result) => void,
+): void {
+  if (isLegacy) {
+    const last = results.findLast((result) => result !== undefined);
+    if (last === undefined) throw new CommandError(`${NO_PATH} or ${otherwise}`);
+    write(last);
+    return;
+  }
+  reply.arrayHeader(results.length);
+  for (const result of results) {
+    if (result === undefined) reply.nullBulk();
+    else write(result);
+  }
+}

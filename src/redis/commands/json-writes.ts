@@ -1,0 +1,255 @@
+/** The commands that set, merge, clear and delete JSON values of any kind. */
+import type { Splice } from "../../../protocol/log/mutations.ts";
+import { editDocument, openDocument, writeDocument } from "../../data/json/document.ts";
+import {
+  addMember,
+  checkDepth,
+  deleteWithin,
+  editEach,
+  merge,
+  outermost,
+  replaceAll,
+} from "../../data/json/edits.ts";
+import { normalizeJson } from "../../data/json/normalize.ts";
+import type { Path } from "../../data/json/path.ts";
+import { select } from "../../data/json/select.ts";
+import { checkedSize, growthOf, replacing, spliced } from "../../data/json/splices.ts";
+import { depthOf, isContainer, kindOf, latin1Of, rootOf, type Value } from "../../data/json/text.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { HELD_ITEM_BYTES, type Work } from "../../data/work-meter.ts";
+import { fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, notSupported, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { keyAt, keysFrom } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import type { CollectionRow } from "./collection-parts.ts";
+import { existingDocument, hasFilter, jsonCommands, pathOf, UPDATE, useOfPath } from "./json-parts.ts";
+
+type Condition = "NX" | "XX" | undefined;
+
+/** One key, path and value of JSON.MSET. Without `splices`, the value replaces the document. */
+interface Assignment {
+  readonly key: Uint8Array;
+  readonly text: Uint8Array;
+  readonly splices: readonly Splice[] | undefined;
+}
+
+const NOT_AT_ROOT = "ERR new objects must be created at the root";
+const TOO_DEEP = "If the document would get more than 128 levels, the command fails. Redis skips the value.";
+const NO_BYTES = new Uint8Array(0);
+const ZERO = utf8("0");
+
+const DELETE: CollectionRow = {
+  name: "json.del",
+  arity: -2,
+  flags: ["write"],
+  keys: [keyAt(1, "RW", "delete")],
+  keyUse: useOfPath,
+  summary:
+    "Deletes the values at a path, and returns their number. A document that becomes empty is deleted.",
+  syntax: "key [path]",
+  execute: (transaction, args, reply) =>
+    reply.integer(deleteValues(transaction, args[1]!, pathOf(transaction, args[2]))),
+};
+
+export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
+  {
+    name: "json.set",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: UPDATE,
+    keyUse: useOfPath,
+    summary: "Sets the values at a path, or creates a JSON document.",
+    differences: ["The options `FPHA` and `FORMAT BSON` are refused.", TOO_DEEP],
+    syntax: "key path value [NX | XX]",
+    execute: set,
+  },
+  {
+    name: "json.mset",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: [keysFrom(1, 3, "RW", "update")],
+    keyUse: (args) => (args.some((path, i) => i % 3 === 2 && hasFilter(path)) ? "both" : "write"),
+    summary: "Sets the values at paths of several JSON documents.",
+    differences: [TOO_DEEP],
+    syntax: "(key path value) ...",
+    execute: setMany,
+  },
+  {
+    name: "json.merge",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: UPDATE,
+    keyUse: useOfPath,
+    summary: "Applies a JSON merge patch to the values at a path, or creates a JSON document.",
+    differences: [
+      "The option `FORMAT BSON` is refused.",
+      TOO_DEEP,
+      "If one match contains another, the inner one is merged first. Redis begins with the outer one.",
+    ],
+    syntax: "key path value",
+    execute: mergePatch,
+  },
+  DELETE,
+  { ...DELETE, name: "json.forget", summary: "The same as JSON.DEL." },
+  {
+    name: "json.clear",
+    arity: -2,
+    flags: ["write"],
+    keys: UPDATE,
+    keyUse: useOfPath,
+    summary: "Empties the arrays and objects at a path, and sets the numbers there to 0.",
+    differences: ["A match within a cleared value is skipped. Redis fails at such a match."],
+    syntax: "key [path]",
+    execute: clear,
+  },
+]);
+
+function set(transaction: Transaction, args: Arguments, reply: Reply): void {
+  const { work } = transaction;
+  const key = args[1]!;
+  const condition = parseOptions(args, "json.set");
+  const path = pathOf(transaction, args[2]);
+  const document = openDocument(transaction, key);
+  const text = normalizeJson(args[3]!, work);
+  let isSet = condition !== (document === undefined ? "XX" : "NX");
+  if (path.segments.length === 0) {
+    if (isSet) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.set");
+  } else if (document !== undefined) {
+    const splices = setAt(document.root, path, text, condition, work);
+    editDocument(transaction, key, document, splices, "json.set");
+    isSet = splices.length > 0;
+  } else if (isSet) throw new CommandError(NOT_AT_ROOT);
+  if (isSet) reply.simple("OK");
+  else reply.nullBulk();
+}
+
+function parseOptions(args: Arguments, name: "json.set" | "json.merge"): Condition {
+  let condition: Condition;
+  for (let i = 4; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === "FORMAT") {
+      if (++i === args.length) throw new CommandError(wrongArity(name));
+      const format = fromUtf8(args[i]!);
+      if (format === "BSON") throw new CommandError(notSupported("FORMAT BSON"));
+      if (format !== "JSON" && format !== "STRING") throw new CommandError("ERR wrong format");
+    } else if (name === "json.merge") throw new CommandError(SYNTAX_ERROR);
+    else if ((option === "NX" || option === "XX") && condition === undefined) condition = option;
+    else throw new CommandError(option === "FPHA" ? notSupported("FPHA") : SYNTAX_ERROR);
+  }
+  return condition;
+}
+
+function setAt(root: Value, path: Path, text: Uint8Array, condition: Condition, work: Work): Splice[] {
+  const matches = condition === "NX" ? [] : select(path, root, work);
+  if (matches.length > 0) return replaceAll(matches, text, work);
+  return condition === "XX" ? [] : addMember(root, path, text, work);
+}
+
+/** Computes all edits before the first write, so that an error changes nothing. */
+function setMany(transaction: Transaction, args: Arguments, reply: Reply): void {
+  if (args.length % 3 !== 1) throw new CommandError(wrongArity("json.mset"));
+  const { work } = transaction;
+  const assignments: Assignment[] = [];
+  const lastUses = new Map<string, number>();
+  for (let i = 1; i < args.length; i += 3) lastUses.set(nameOfBytes(args[i]!), i);
+  /** For a key that occurs again: its text after the assignments so far. */
+  const edited = new Map<string, Uint8Array>();
+  for (let i = 1; i < args.length; i += 3) {
+    const key = args[i]!;
+    const name = nameOfBytes(key);
+    const path = pathOf(transaction, args[i + 1]);
+    const stored = openDocument(transaction, key)?.root;
+    const text = normalizeJson(args[i + 2]!, work);
+    const earlier = edited.get(name);
+    const root = earlier === undefined ? stored : rootOf(earlier);
+    let splices: Splice[] | undefined;
+    if (path.segments.length > 0) {
+      if (stored === undefined) throw new CommandError(NOT_AT_ROOT);
+      splices =
+        earlier === undefined
+          ? setAt(stored, path, text, undefined, work)
+          : setAgain(stored, root!, path, text, work);
+      checkedSize(root!.end + growthOf(splices));
+    }
+    assignments.push({ key, text, splices });
+    work.hold(text.length + (splices?.length ?? 0) * HELD_ITEM_BYTES);
+    if (lastUses.get(name) === i) continue;
+    edited.set(name, splices === undefined ? text : spliced(root!, splices, work));
+    work.hold(edited.get(name)!.length - (earlier?.length ?? 0));
+  }
+  for (const { key, text, splices } of assignments) {
+    const document = openDocument(transaction, key);
+    if (splices === undefined) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.mset");
+    else editDocument(transaction, key, document!, splices, "json.mset");
+  }
+  reply.simple("OK");
+}
+
+/**
+ * Sets a path of a key that JSON.MSET has already named. As in Redis, the document from before the command
+ * decides whether the path replaces values or adds one. If that is no longer possible, nothing happens.
+ */
+function setAgain(stored: Value, edited: Value, path: Path, text: Uint8Array, work: Work): Splice[] {
+  if (select(path, stored, work).length > 0) return setAt(edited, path, text, "XX", work);
+  return addMember(stored, path, text, work).length > 0 ? addMember(edited, path, text, work) : [];
+}
+
+function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): void {
+  const { work } = transaction;
+  const key = args[1]!;
+  parseOptions(args, "json.merge");
+  const path = pathOf(transaction, args[2]);
+  const document = openDocument(transaction, key);
+  const patch = normalizeJson(args[3]!, work);
+  if (document === undefined) {
+    if (path.segments.length > 0) throw new CommandError(NOT_AT_ROOT);
+    writeDocument(transaction, key, patch, 0, "json.merge");
+    reply.simple("OK");
+    return;
+  }
+  const matches = select(path, document.root, work);
+  const depth = depthOf(patch);
+  let { splices } = editEach(matches, work, (target) => {
+    checkDepth(target.depth + depth);
+    return { splices: merge(target, rootOf(patch), work), result: undefined };
+  });
+  if (matches.length === 0) splices = addMember(document.root, path, patch, work);
+  // A patch that changes nothing still counts as a write.
+  else if (splices.length === 0) splices = [replacing(0, 0, NO_BYTES)];
+  editDocument(transaction, key, document, splices, "json.merge");
+  if (splices.length > 0) reply.simple("OK");
+  else reply.nullBulk();
+}
+
+function deleteValues(transaction: Transaction, key: Uint8Array, path: Path): number {
+  const { work } = transaction;
+  const document = openDocument(transaction, key);
+  if (document === undefined) return 0;
+  const { root } = document;
+  const targets = outermost(select(path, root, work), work);
+  const count = targets.length;
+  if (count === 0) return 0;
+  const splices = path.segments.length === 0 ? undefined : deleteWithin(root, targets.reverse(), work);
+  if (splices === undefined || root.end + growthOf(splices) === "{}".length)
+    transaction.delete(key, "json.del");
+  else editDocument(transaction, key, document, splices, "json.del");
+  return count;
+}
+
+function clear(transaction: Transaction, args: Arguments, reply: Reply): void {
+  if (args.length > 3) throw new CommandError(wrongArity("json.clear"));
+  const path = pathOf(transaction, args[2]);
+  const document = existingDocument(transaction, args[1]!);
+  const splices: Splice[] = [];
+  for (const value of outermost(select(path, document.root, transaction.work), transaction.work)) {
+    const { start, end } = value;
+    transaction.work.charge();
+    if (isContainer(value) && end - start > 2) splices.push(replacing(start + 1, end - 1, NO_BYTES));
+    else if (kindOf(value) === "number" && Number(latin1Of(value)) !== 0)
+      splices.push(replacing(start, end, ZERO));
+  }
+  editDocument(transaction, args[1]!, document, splices, "json.clear");
+  reply.integer(splices.length);
+}
