@@ -11,6 +11,7 @@ import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
 import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
+import { JSON_ARGUMENTS } from "./json-samples.ts";
 import type { KeyType } from "./key-types.ts";
 import { SORTED_SET_ARGUMENTS } from "./sorted-set-samples.ts";
 import { STREAM_ARGUMENTS } from "./stream-samples.ts";
@@ -102,6 +103,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   ...HASH_LIST_AND_SET_ARGUMENTS,
   ...SORTED_SET_ARGUMENTS,
   ...STREAM_ARGUMENTS,
+  ...JSON_ARGUMENTS,
   eval: ["<script> 1 <both>"],
   eval_ro: ["<script> 1 <read>"],
   evalsha: ["<sha> 1 <both>"],
@@ -174,6 +176,7 @@ const KEY_TYPES: Readonly<Record<string, KeyType>> = {
   geo: "zset",
   stream: "stream",
   hyperloglog: "hyperloglog",
+  json: "json",
   bloom: "bloom",
 };
 

@@ -26,6 +26,11 @@ const ELEMENTS = 10_000;
 const HUGE = "2000000000";
 /** Every position of a run of `a` is the beginning of a partial match. */
 const LONG_PATTERN = `*${"a".repeat(20_000)}b*`;
+/** The first selects the member `7` many times, and the second compares each array element with all. */
+const HEAVY_PATHS = [
+  ["a repeating path", `$[${Array(10_000).fill('"7"')}]`],
+  ["a quadratic filter", "$.list[?(@ > $.list[*] && @ == $.list[*] && @ < 0)]"],
+] as const;
 const LARGEST = "a".repeat(8 * MIB);
 /** A sorted set stores each member twice, and one command may write 12 MiB. */
 const LARGEST_MEMBER = LARGEST.slice(0, 5 * MIB);
@@ -47,8 +52,9 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
     case "hyperloglog":
       return [["PFADD", key, ...batches[0]!]];
     case "json": {
-      const members = batches[0]!.map((name) => [name, value]);
-      return [["JSON.SET", key, "$", JSON.stringify(Object.fromEntries(members))]];
+      const members = Object.fromEntries(batches[0]!.map((name) => [name, value]));
+      const list = batches[0]!.map(Number);
+      return [["JSON.SET", key, "$", JSON.stringify({ ...members, number: 7, flag: true, list })]];
     }
     case "bloom":
       return [["BF.MADD", key, ...batches[0]!]];
@@ -120,6 +126,8 @@ export function heavyCommands(
     }
     if (/^-?[\d.]+$/.test(word)) found.set(`argument ${at} huge`, words.with(at, HUGE));
     if (shape === "large") found.set(`argument ${at} largest`, words.with(at, LARGEST));
+    if (row.group === "json" && word.startsWith("$"))
+      for (const [label, path] of HEAVY_PATHS) found.set(`argument ${at} ${label}`, words.with(at, path));
     if (word === "*") found.set(`argument ${at} a long pattern`, words.with(at, LONG_PATTERN));
   }
   for (const option of parseSyntax(row.syntax ?? "").filter(({ isOptional }) => isOptional)) {

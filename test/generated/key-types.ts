@@ -37,7 +37,9 @@ const TYPES = {
     ],
   },
   json: {
-    create: (key, element) => [["JSON.SET", key, "$", JSON.stringify({ 7: String(element) })]],
+    create: (key, element) => [
+      ["JSON.SET", key, "$", JSON.stringify({ 7: String(element), number: 7, flag: true, list: [7, 9] })],
+    ],
     read: (key) => [["JSON.GET", key]],
   },
   bloom: {

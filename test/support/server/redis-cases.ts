@@ -3,6 +3,7 @@
  * one is installed; `OWN_CASES` cover what only Flotilla has. Each list starts with an empty store, and its
  * cases build on each other.
  */
+import { JSON_CASES } from "./json-cases.ts";
 import { SCRIPT_CASES } from "./redis-script-cases.ts";
 import { STRING_CASES } from "./redis-string-cases.ts";
 import { TRANSACTION_CASES } from "./redis-transaction-cases.ts";
@@ -435,6 +436,7 @@ export const REDIS_CASES: readonly TextCase[] = [
 
 export const OWN_CASES: readonly TextCase[] = [
   ["sentinel sentinels any", "*0\r\n"],
+  ...JSON_CASES,
   ["bf.reserve seen 0.001 2 nonscaling", "+OK\r\n"],
   ["bf.add seen a", ":1\r\n"],
   ["bf.madd seen a b c d", "*3\r\n:0\r\n:1\r\n-ERR non scaling filter is full\r\n"],

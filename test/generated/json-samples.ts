@@ -1,0 +1,20 @@
+/** See `ARGUMENTS` in `command-samples.ts`. `key-types.ts` creates the document. */
+export const JSON_ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
+  "json.set": ['<write> $ {"7":"8"}', "<write> $.number 8 XX", "<both> $.list[?(@==7)] 8"],
+  "json.mset": ["<write> $.number 8 <write> $.added 9"],
+  "json.merge": ['<write> $ {"number":null,"added":8}'],
+  "json.get": ["<read>", "<read> $..* $.list"],
+  "json.mget": ["<read> <read> $.list"],
+  "json.del json.forget json.clear": ["<write> $.list"],
+  "json.numincrby json.nummultby json.numpowby": ["<both> $.number 2"],
+  "json.toggle": ["<both> $.flag"],
+  "json.strappend": ['<write> $.7 "8"'],
+  "json.strlen": ["<read> $.7"],
+  "json.arrappend": ["<write> $.list 8"],
+  "json.arrinsert": ["<write> $.list 1 8"],
+  "json.arrindex": ["<read> $.list 9"],
+  "json.arrpop": ["<both> $.list 0"],
+  "json.arrtrim": ["<write> $.list 1 1"],
+  "json.arrlen": ["<read> $.list"],
+  "json.type json.resp json.objkeys json.objlen json.debug|memory": ["<read> $"],
+};
