@@ -66,7 +66,7 @@ export interface Parts {
   readonly parts: AsyncIterable<Collection>;
 }
 
-export type Collection = Exclude<RdbValue, { type: "string" | "json" }>;
+export type Collection = Exclude<RdbValue, { type: "string" }>;
 
 /** One key cannot be carried over. The message is the reason. */
 export class Refusal extends Error {

@@ -1,6 +1,6 @@
 /** Converts between the forms of a value. */
 
-import { KEY_TYPE_ROWS } from "../../protocol/key-types.ts";
+import { KEY_TYPE_ROWS, type KeyType, type ModuleType } from "../../protocol/key-types.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
@@ -28,10 +28,10 @@ export interface Addition {
 }
 
 /** By `RDB_TYPE`, whose names begin with the type. */
-const TYPES = new Map<number, string | undefined>(
+const TYPES = new Map<number, KeyType | undefined>(
   Object.entries(RDB_TYPE).map(([name, code]) => [
     code,
-    /^(?:int)?(list|set|hash|zset|stream)/.exec(name)?.[1],
+    /^(?:int)?(list|set|hash|zset|stream)/.exec(name)?.[1] as KeyType | undefined,
   ]),
 );
 
@@ -46,7 +46,7 @@ export function unpack({ payload }: Payload): RdbValue {
 }
 
 /** Reads only the first byte of the common encodings. */
-export function typeOfPayload(value: Payload): string {
+export function typeOfPayload(value: Payload): KeyType {
   return TYPES.get(value.payload[0]!) ?? unpack(value).type;
 }
 
@@ -89,7 +89,7 @@ export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
 /**
  * Leaves out the deadlines of hash fields. A stream needs a command for each entry, so it has no `Addition`.
  */
-export function additionOf(value: Exclude<Collection, { type: "stream" | "bloom" }>): Addition {
+export function additionOf(value: Exclude<Collection, { type: "stream" | ModuleType }>): Addition {
   switch (value.type) {
     case "list":
       return addition("RPUSH", false, value.elements, (element) => [element]);
@@ -100,6 +100,21 @@ export function additionOf(value: Exclude<Collection, { type: "stream" | "bloom"
     case "zset":
       return addition("ZADD", true, value.elements, ({ member, score }) => [utf8(scoreText(score)), member]);
   }
+}
+
+/**
+ * The commands that create a document or a filter. Only the one with the header of a filter is not
+ * repeatable.
+ */
+export function* loadingCommands(
+  key: Uint8Array,
+  value: Extract<Collection, { type: ModuleType }>,
+): Generator<Uint8Array[], void> {
+  if (value.type === "json")
+    for (const text of value.elements) yield [utf8("JSON.SET"), key, utf8("$"), text];
+  else
+    for (const { iterator, data } of value.elements)
+      yield [utf8("BF.LOADCHUNK"), key, utf8(`${iterator}`), data];
 }
 
 function addition<Element>(

@@ -23,7 +23,7 @@ export const DUMP: CommandRow = {
   differences: [
     "The payload has the format of Redis 7.0. The payload of a hash whose fields expire needs Redis" +
       " 7.4 or later, and Valkey refuses it.",
-    "A collection may have at most 16 MiB.",
+    "A collection or a Bloom filter may have at most 16 MiB.",
   ],
   syntax: "key",
   execute: (transaction, args, reply) => dump(transaction, args[1]!, reply, 10),
@@ -38,7 +38,7 @@ export const RESTORE: CommandRow = {
   summary: "Creates a key from what DUMP returned.",
   differences: [
     "The command reads the payloads of Redis 6.2 to 8.8 and of Valkey 9, except those of arrays and" +
-      " of module types.",
+      " of module types other than JSON documents and Bloom filters.",
     "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements.",
     "The node serves no other request during the command, so move a large collection in parts.",
     "`IDLETIME` and `FREQ` are accepted and have no effect.",

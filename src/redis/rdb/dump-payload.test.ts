@@ -16,7 +16,7 @@ const HUGE = [0x81, 0x7f, 255, 255, 255, 255, 255, 255, 255];
 
 /** The value with text in place of bytes. */
 function describeValue(value: RdbValue): unknown {
-  const parts = "bytes" in value ? [value.bytes] : [...value.elements];
+  const parts = value.type === "string" ? [value.bytes] : [...value.elements];
   const whole = value.type === "stream" ? { entries: parts, ...value.state() } : parts;
   return JSON.parse(
     JSON.stringify(whole, function (this: Record<string, unknown>, key, converted) {
@@ -211,7 +211,7 @@ test.each<[string, PayloadPart]>([
 });
 
 test("the refusal of a valid payload names its cause", () => {
-  expect(read(payloadOf(RDB_TYPE.module, 0))).toContain("modules are not supported");
+  expect(read(payloadOf(RDB_TYPE.module, 0))).toContain("module type AAAAAAAAA");
   expect(read(payloadOf(RDB_TYPE.array, 1, 0, 0, 3, "a"))).toContain("arrays are not supported");
   const half = compressedRun(CALL_BYTES_MAX / 2);
   expect(read(payloadOf(RDB_TYPE.list, 2, half, half))).toContain(

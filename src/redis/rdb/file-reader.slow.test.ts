@@ -11,6 +11,7 @@ import { testSeed } from "../../../test/support/seed.ts";
 import {
   compressedRun,
   countPart,
+  documentId,
   type PayloadPart,
   payloadOf,
 } from "../../../test/support/server/rdb-payloads.ts";
@@ -127,6 +128,17 @@ test("rare records are passed over, and the next key is read", () => {
     /^k: .*metadata/,
   );
   expect(read("VALKEY080", OPCODE.moduleMetadata, "job", 1, 0, 9)[0]).toMatch(/receiving hash slots/);
+  // The search module of Redis Stack saves the number of its indexes, even if there is none.
+  const auxiliary = (...items: PayloadPart[]): string[] =>
+    read("REDIS0011", OPCODE.moduleData, documentId(0), 2, 1, items, 0);
+  expect([auxiliary(), auxiliary(2, 0)]).toEqual([[], []]);
+  for (const items of [
+    [2, 1],
+    [2, 0, 5, "index"],
+  ])
+    expect(auxiliary(items)[0]).toMatch(/module type ReJSON-RL/);
+  expect(read("REDIS0011", RDB_TYPE.module, "k", documentId(3), 5, "[]", 0)).toEqual(["0 k undefined"]);
+  expect(read("REDIS0011", RDB_TYPE.module, "k", documentId(3), 5, "[", 0)[0]).toMatch(/^k: cannot store/);
   expect(read("REDIS0011", OPCODE.property, "aof-base", "1")[0]).toMatch(/lacks the later changes/);
   expect(read("REDIS0009", OPCODE.deadlineSeconds, [2, 0, 0, 0], 0, "k", "v")).toEqual(["0 k 2000"]);
   expect(read("REDIS0009", RDB_TYPE.hashZipmap, "k", "zipmap")[0]).toMatch(/Redis 2.4/);

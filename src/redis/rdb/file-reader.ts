@@ -9,9 +9,10 @@ import { ENDS_EARLY, readUnsigned, viewOf } from "./byte-source.ts";
 import { OPCODE, type RdbHeader, readHeader } from "./file-header.ts";
 import { FileSource, type ReadableFile } from "./file-source.ts";
 import { type FoundValue, findValue, MODULE_METADATA } from "./found-value.ts";
+import { readModuleId } from "./module-codec.ts";
 import { RdbInput } from "./primitives.ts";
 import { malformed, RdbError } from "./value.ts";
-import { readModuleName, skipModuleData } from "./value-skipper.ts";
+import { skipModuleData } from "./value-skipper.ts";
 
 export type RdbRecord =
   | RdbKey
@@ -136,11 +137,14 @@ export class RdbFileReader {
       case OPCODE.earlyFunction:
         return malformed("functions of a release candidate of Redis 7.0 cannot be read");
       case OPCODE.moduleData: {
-        const name = readModuleName(input);
-        skipModuleData(input);
+        const { name } = readModuleId(input);
+        // The first item and its tag say whether the record precedes the keys.
+        this.#skipCounts(2);
+        // The search module and others save a count of 0 if they are not in use.
+        if (!skipModuleData(input)) return undefined;
         return {
           kind: "refusal",
-          cause: `the file has data of the module type ${name}, and modules are not supported`,
+          cause: `the file has data of the module type ${name}, which is not supported`,
         };
       }
       case OPCODE.moduleMetadata:

@@ -25,9 +25,8 @@ import type { Resumable } from "../command.ts";
 import { CommandError } from "../errors.ts";
 import { viewOf } from "./byte-source.ts";
 import { RdbInput, writeUint64 } from "./primitives.ts";
-import { type FilterChunk, malformed, RdbError, type RdbFilter } from "./value.ts";
+import { type FilterChunk, MODULE_TAG, malformed, RdbError, type RdbFilter } from "./value.ts";
 
-const TAG = { end: 0, unsigned: 2, double: 4, string: 5 } as const;
 const ZEROS = new Uint8Array(GAP_BYTES_MAX);
 const BAD_LAYOUT = "the parameters of a Bloom filter are invalid";
 
@@ -49,8 +48,8 @@ export function readFilter(input: RdbInput, encoding: number): RdbFilter {
 
 function readLayout(input: RdbInput, encoding: number): Layout {
   const tagged = (tag: number): RdbInput => (input.count() === tag ? input : malformed(BAD_LAYOUT));
-  const unsigned = (): number => tagged(TAG.unsigned).count();
-  const double = (): number => viewOf(tagged(TAG.double).source.bytes(8)).getFloat64(0, true);
+  const unsigned = (): number => tagged(MODULE_TAG.unsigned).count();
+  const double = (): number => viewOf(tagged(MODULE_TAG.double).source.bytes(8)).getFloat64(0, true);
   const total = unsigned();
   const count = unsigned();
   if (count > HALVINGS_MAX) malformed(BAD_LAYOUT);
@@ -66,11 +65,11 @@ function readLayout(input: RdbInput, encoding: number): Layout {
     };
     const bytes = unsigned() / 8;
     const power = unsigned();
-    if (tagged(TAG.string).skipString() !== bytes) malformed(BAD_LAYOUT);
+    if (tagged(MODULE_TAG.string).skipString() !== bytes) malformed(BAD_LAYOUT);
     subfilters.push({ ...parameters, start, bytes, power, items: unsigned() });
     start += bytes;
   }
-  tagged(TAG.end);
+  tagged(MODULE_TAG.end);
   const layout = validated({ options, expansion, subfilters });
   return layout !== undefined && totalOf(layout, "items") === total ? layout : malformed(BAD_LAYOUT);
 }
@@ -78,9 +77,9 @@ function readLayout(input: RdbInput, encoding: number): Layout {
 function* readChunks(input: RdbInput, layout: Layout): Generator<FilterChunk, void> {
   yield { iterator: 1, data: encodeLayout(layout) };
   let iterator = 1;
-  for (let tag = input.count(); tag !== TAG.end; tag = input.count()) {
-    if (tag === TAG.unsigned) input.count();
-    else if (tag === TAG.double) input.source.skip(8);
+  for (let tag = input.count(); tag !== MODULE_TAG.end; tag = input.count()) {
+    if (tag === MODULE_TAG.unsigned) input.count();
+    else if (tag === MODULE_TAG.double) input.source.skip(8);
     else {
       for (const data of input.stringParts(ZEROS.length)) {
         iterator += data.length;
@@ -115,7 +114,7 @@ export class FilterWriter {
 
   *end(writer: ByteWriter): Resumable {
     yield* this.#fill(writer, bytesOf(this.#layout ?? malformed(BAD_LAYOUT)));
-    writer.u8(TAG.end);
+    writer.u8(MODULE_TAG.end);
   }
 
   #begin(writer: ByteWriter, layout: Layout): void {
@@ -152,13 +151,13 @@ function writeParameters(writer: ByteWriter, subfilter: Subfilter): void {
   writeUnsigned(writer, subfilter.hashes);
   writeDouble(writer, subfilter.bitsPerItem);
   writeUnsigned(writer, 8 * subfilter.bytes, subfilter.power);
-  writer.u8(TAG.string);
+  writer.u8(MODULE_TAG.string);
   writeUint64(writer, BigInt(subfilter.bytes));
 }
 
 function writeUnsigned(writer: ByteWriter, ...values: readonly number[]): void {
   for (const value of values) {
-    writer.u8(TAG.unsigned);
+    writer.u8(MODULE_TAG.unsigned);
     writeUint64(writer, BigInt(value));
   }
 }
@@ -166,7 +165,7 @@ function writeUnsigned(writer: ByteWriter, ...values: readonly number[]): void {
 function writeDouble(writer: ByteWriter, value: number): void {
   const bytes = Buffer.alloc(8);
   bytes.writeDoubleLE(value);
-  writer.u8(TAG.double);
+  writer.u8(MODULE_TAG.double);
   writer.append(bytes);
 }
 

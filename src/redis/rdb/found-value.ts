@@ -4,15 +4,15 @@ import type { ByteSource } from "./byte-source.ts";
 import { RdbInput } from "./primitives.ts";
 import { RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
 import { readValue } from "./value-reader.ts";
-import { readModuleName, skipValue } from "./value-skipper.ts";
+import { skipValue } from "./value-skipper.ts";
 
 /** A listpack is decoded in memory. Redis keeps listpacks far smaller, unless they hold a large element. */
 const PACKED_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 
 /** The types that `readValue` may refuse. */
-const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([RDB_TYPE.hashZipmap, RDB_TYPE.array]);
+const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([RDB_TYPE.hashZipmap, RDB_TYPE.array, RDB_TYPE.module]);
 
-export const MODULE_METADATA = "the key has metadata of a module, and modules are not supported";
+export const MODULE_METADATA = "the key has metadata of a module, which is not supported";
 
 export interface FoundValue {
   /** One of `RDB_TYPE`. */
@@ -32,14 +32,13 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
   const start = source.offset;
   const longest = skipValue(input, type, isValkey);
   const found = { type, isValkey, body: source.range(start, source.offset) };
-  if (type === RDB_TYPE.module) {
-    return `the value has the module type ${readModuleName(inputOf(found))}, and modules are not supported`;
-  }
   if (type === RDB_TYPE.string) return longest > VALUE_BYTES_MAX ? tooLarge("the value", longest) : found;
   if (longest > PACKED_BYTES_MAX) return tooLarge("an element or a listpack", longest);
   if (longest <= VALUE_BYTES_MAX && !DOUBTFUL_TYPES.has(type)) return found;
   try {
-    const size = largestElement(openValue(found));
+    const value = openValue(found);
+    // A filter comes in small chunks, whatever its size.
+    const size = value.type === "bloom" ? 0 : largestElement(value);
     return size > VALUE_BYTES_MAX ? tooLarge("an element", size) : found;
   } catch (error) {
     if (error instanceof RdbError && error.kind === "unsupported") return error.message;
@@ -54,7 +53,7 @@ export function openValue(found: FoundValue): RdbValue {
 
 /** Reads all of a value. */
 export function largestElement(value: RdbValue): number {
-  if ("bytes" in value) return value.bytes.length;
+  if (value.type === "string") return value.bytes.length;
   let largest = 0;
   for (const element of value.elements) {
     if (element instanceof Uint8Array) largest = Math.max(largest, element.length);

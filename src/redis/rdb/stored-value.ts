@@ -6,6 +6,7 @@ import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts"
 import type { EventName } from "../../data/events.ts";
 import { FieldMap } from "../../data/field-map.ts";
 import { createHash, Hash } from "../../data/hash.ts";
+import { openDocument, writeDocument } from "../../data/json/document.ts";
 import { createList, pushElement } from "../../data/list.ts";
 import { noteRead } from "../../data/note-read.ts";
 import { addMember, createSet } from "../../data/set.ts";
@@ -15,6 +16,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import { CommandError } from "../errors.ts";
 import { BuildLimit, checked } from "./build-limit.ts";
+import { buildFilter, loadFilter } from "./filter-codec.ts";
 import { fillStream, loadStream } from "./stored-stream.ts";
 import { malformed, type RdbField, type RdbHash, type RdbValue } from "./value.ts";
 
@@ -29,8 +31,8 @@ export interface NewValue {
 }
 
 /**
- * `undefined`: the key does not exist. A string is borrowed from the transaction. Throws `CommandError`
- * beyond `bytesMax`.
+ * `undefined`: the key does not exist. A string or a document is borrowed from the transaction. Throws
+ * `CommandError` beyond `bytesMax`.
  */
 export function loadValue(
   transaction: Transaction,
@@ -44,7 +46,8 @@ export function loadValue(
     noteRead(transaction, key);
     return { type, bytes: entry.value };
   }
-  if (type === "json") throw new CommandError("ERR a JSON document cannot be serialized");
+  if (type === "json") return { type, elements: [openDocument(transaction, key)!.root.text] };
+  if (type === "bloom") return loadFilter(transaction, key, bytesMax);
   const collection = Collection.open(transaction, key, type)!;
   const { tree } = collection;
   if (collection.bytes > bytesMax) {
@@ -64,8 +67,6 @@ export function loadValue(
       return { type, elements: new SortedSet(collection).entries() };
     case "stream":
       return loadStream(Stream.open(transaction, key)!);
-    case "bloom":
-      throw new CommandError("ERR a Bloom filter cannot be serialized");
   }
 }
 
@@ -119,10 +120,12 @@ export function buildValue(
     }
     case "stream":
       return fillStream(Stream.create(transaction, key, deadline), value, limit);
-    case "json":
-      throw new CommandError("ERR a JSON document cannot be restored");
+    case "json": {
+      const [text] = value.elements;
+      return { save: (event) => writeDocument(transaction, key, text!, deadline, event) };
+    }
     case "bloom":
-      throw new CommandError("ERR a Bloom filter cannot be restored");
+      return buildFilter(transaction, key, value, deadline);
   }
 }
 

@@ -3,6 +3,7 @@ import { parseDouble } from "../arguments.ts";
 import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
 import { fieldsWithDeadlines } from "./hash-reader.ts";
 import { bytesOf, listpackItems, type PackedItem } from "./listpack.ts";
+import { readModuleValue } from "./module-codec.ts";
 import type { RdbInput } from "./primitives.ts";
 import { readStream } from "./stream-reader.ts";
 import { malformed, RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
@@ -66,10 +67,11 @@ export function readValue(input: RdbInput, type: number, isValkey: boolean): Rdb
     case RDB_TYPE.streamWithProducers:
     case RDB_TYPE.streamWithReleasedEntries:
       return readStream(input, type);
-    case RDB_TYPE.earlyModule:
     case RDB_TYPE.module:
+      return readModuleValue(input);
+    case RDB_TYPE.earlyModule:
     case RDB_TYPE.moduleMetadata:
-      throw new RdbError("unsupported", "the value belongs to a Redis module, and modules are not supported");
+      throw new RdbError("unsupported", "the value has data of a Redis module that is not supported");
     case RDB_TYPE.array:
       throw new RdbError("unsupported", "the value is an array of Redis 8, and arrays are not supported");
     case RDB_TYPE.hashZipmap:

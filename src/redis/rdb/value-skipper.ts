@@ -6,11 +6,10 @@ import { ID_BYTES } from "../../data/stream/id.ts";
 import { TIME_BYTES } from "./hash-reader.ts";
 import type { RdbInput } from "./primitives.ts";
 import { skipProducers } from "./stream-reader.ts";
-import { malformed, RDB_TYPE, RdbError } from "./value.ts";
+import { MODULE_TAG, malformed, RDB_TYPE, RdbError } from "./value.ts";
 
 /** The length bytes of a text score from here on stand for NaN and the infinities. */
 const SPECIAL_SCORES = 253;
-const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /**
  * Returns the length of the longest string in the value, where a listpack counts as one string. Throws
@@ -89,22 +88,19 @@ export function skipValue(input: RdbInput, type: number, isValkey: boolean): num
   return longest;
 }
 
-/** A module writes a sequence of tagged items, and 0 at the end. */
-export function skipModuleData(input: RdbInput): void {
-  for (let tag = input.count(); tag !== 0; tag = input.count()) {
-    if (tag === 1 || tag === 2) input.count();
-    else if (tag === 3 || tag === 4) input.source.skip(tag === 3 ? 4 : 8);
-    else if (tag === 5) input.skipString();
+/** Skips the tagged items of a module. Returns whether they hold anything but integers that are 0. */
+export function skipModuleData(input: RdbInput): boolean {
+  let hasContent = false;
+  for (let tag = input.count(); tag !== MODULE_TAG.end; tag = input.count()) {
+    if (tag === MODULE_TAG.signed || tag === MODULE_TAG.unsigned) {
+      if (input.count() === 0) continue;
+    } else if (tag === MODULE_TAG.float) input.source.skip(4);
+    else if (tag === MODULE_TAG.double) input.source.skip(8);
+    else if (tag === MODULE_TAG.string) input.skipString();
     else malformed(`the data of a module has an item of type ${tag}`);
+    hasContent = true;
   }
-}
-
-/** Reads the id of a module's type: nine characters of six bits each, then ten bits for its version. */
-export function readModuleName(input: RdbInput): string {
-  const id = input.uint64();
-  return Array.from({ length: 9 }, (_, i) => NAME_CHARACTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join(
-    "",
-  );
+  return hasContent;
 }
 
 function unknownType(type: number): RdbError {

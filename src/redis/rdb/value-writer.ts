@@ -3,11 +3,14 @@
  * compacts them when it loads them.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { isModuleType } from "../../../protocol/key-types.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { NODE_BYTES_MAX, NODE_ENTRIES_MAX } from "../../data/stream/stream.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Resumable } from "../command.ts";
+import { FilterWriter } from "./filter-codec.ts";
 import { isDisputed } from "./listpack.ts";
+import { writeDocumentItems, writeModuleId } from "./module-codec.ts";
 import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { encodeNode, halvesOf } from "./stream-node.ts";
 import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbValue } from "./value.ts";
@@ -18,19 +21,18 @@ export type RdbVersion = 10 | 11;
 /** The RDB version of Redis 7.4. */
 const VERSION_WITH_FIELD_DEADLINES = 12;
 
-type RdbCollection = Exclude<RdbValue, { type: "string" | "json" }>;
+type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Resumable {
   const type = typeByteOf(value, version);
   writer.u8(type);
   if (value.type === "string") return writeString(writer, value.bytes);
-  assert(value.type !== "json", "cannot write a JSON document as RDB");
   const collection = new CollectionWriter(type);
   collection.writeStart(writer);
   const body = new ByteWriter(64);
   yield* collection.writeElements(body, value);
-  writeCount(writer, collection.count);
+  if (collection.hasCount) writeCount(writer, collection.count);
   writer.append(body.view());
   body.reset();
   yield* collection.writeEnd(writer, value, version);
@@ -43,26 +45,29 @@ export function versionFor(type: number, version: number): number {
 
 export function typeByteOf(value: RdbValue, version: RdbVersion): number {
   if (value.type === "hash" && value.hasDeadlines) return RDB_TYPE.hashWithDeadlines;
-  if (value.type === "json" || value.type === "bloom") return RDB_TYPE.module;
+  if (isModuleType(value.type)) return RDB_TYPE.module;
   if (value.type !== "stream") return RDB_TYPE[value.type];
   return version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
 }
 
 /**
- * Writes one collection, which may come in several parts. The caller puts `count` between the start and the
- * elements.
+ * Writes one collection, which may come in several parts. If `hasCount` is true, the caller puts `count`
+ * between the start and the elements.
  */
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
   /** See `isDisputed`. */
   hasDisputedString = false;
+  readonly hasCount: boolean;
   readonly #hasDeadlines: boolean;
+  #filter: FilterWriter | undefined;
   #entries = 0;
   #firstId: StreamId | undefined;
 
   /** `type`: the result of `typeByteOf`. */
   constructor(type: number) {
+    this.hasCount = type !== RDB_TYPE.module;
     this.#hasDeadlines = type === RDB_TYPE.hashWithDeadlines;
   }
 
@@ -104,8 +109,13 @@ export class CollectionWriter {
           for (let i = 0; i < entries.length; i++) yield;
         }
         return;
+      case "json":
+        writeModuleId(writer, part.type);
+        return yield* this.#each(part.elements, (text) => writeDocumentItems(writer, text));
       case "bloom":
-        throw new Error("cannot write a Bloom filter as RDB");
+        if (this.#filter === undefined) writeModuleId(writer, part.type);
+        this.#filter ??= new FilterWriter();
+        return yield* this.#filter.write(writer, part.elements);
       default:
         unreachable(part, "cannot write a value as RDB");
     }
@@ -113,6 +123,7 @@ export class CollectionWriter {
 
   /** Writes what follows the elements. */
   *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Resumable {
+    if (this.#filter !== undefined) yield* this.#filter.end(writer);
     if (lastPart.type !== "stream") return;
     const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
     writeCount(writer, this.#entries);

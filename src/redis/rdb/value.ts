@@ -15,10 +15,10 @@ export type RdbValue =
   | RdbDocument
   | RdbFilter;
 
-/** The text of a JSON document. It may be invalid, or differ from the canonical text. */
+/** A JSON document. Its only element is its canonical text. */
 export interface RdbDocument {
   readonly type: "json";
-  readonly bytes: Uint8Array;
+  readonly elements: Iterable<Uint8Array>;
 }
 
 /**
@@ -127,6 +127,9 @@ export const RDB_TYPE = {
   array: 28,
   moduleMetadata: 243,
 } as const;
+
+/** The byte before each item that a module writes. */
+export const MODULE_TAG = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 
 export function isHashWithDeadlines(type: number): boolean {
   return type >= RDB_TYPE.earlyHashWithDeadlines && type <= RDB_TYPE.hashListpackWithDeadlines;

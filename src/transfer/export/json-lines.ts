@@ -1,7 +1,9 @@
 /** Writes JSON Lines. `docs/reference/file-formats.md` describes the records. */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { isModuleType } from "../../../protocol/key-types.ts";
 import { formatId } from "../../data/stream/id.ts";
 import type { FileHandle } from "../../env/env.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { RdbStreamState } from "../../redis/rdb/value.ts";
 import type { KeyItem } from "../items.ts";
@@ -13,7 +15,7 @@ export const EXPORT_FORMAT = "flotilla-export";
  * An export has the lowest version that holds its data, so that earlier programs read it if they can, and
  * refuse it otherwise.
  */
-export const EXPORT_VERSIONS = { first: 1, withFieldDeadlines: 2 } as const;
+export const EXPORT_VERSIONS = { first: 1, withFieldDeadlines: 2, withModuleTypes: 3 } as const;
 
 const BUFFERED_CHARACTERS = 256 * 1024;
 
@@ -30,8 +32,8 @@ export function jsonLinesOutput(file: FileHandle): Output {
           ? undefined
           : lines.add({ keyspace: item.name, options: item.options });
       if (item.value.type !== "string") {
-        return writeCollection(lines, item).then((hasDeadlines) => {
-          if (hasDeadlines) header.version = EXPORT_VERSIONS.withFieldDeadlines;
+        return writeCollection(lines, item).then((version) => {
+          header.version = Math.max(header.version, version);
         });
       }
       const { keyspace, key, expiresAtMs } = headOf(item);
@@ -56,27 +58,30 @@ function headOf({ keyspace, key, expiresAtMs }: KeyItem) {
   };
 }
 
-/** Returns whether a field has a deadline. */
-async function writeCollection(lines: LineWriter, item: KeyItem): Promise<boolean> {
+/** Returns the version that the value needs. */
+async function writeCollection(lines: LineWriter, item: KeyItem): Promise<number> {
   const head = headOf(item);
   let start: number | undefined;
-  let hasDeadlines = false;
+  let version: number = EXPORT_VERSIONS.first;
   try {
     for await (const chunk of chunksOf(item.value)) {
       const { type, isLast } = chunk;
       if (!isLast) start ??= lines.flush();
       const stream = type === "stream" && isLast ? stateAsJson(chunk.state()) : undefined;
-      lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
-      hasDeadlines ||= type === "hash" && chunk.hasDeadlines === true;
+      if (type === "json") lines.addWithValue({ ...head, type }, fromUtf8(chunk.elements[0]!));
+      else
+        lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
+      if (type === "hash" && chunk.hasDeadlines) version = EXPORT_VERSIONS.withFieldDeadlines;
+      if (isModuleType(type)) version = EXPORT_VERSIONS.withModuleTypes;
     }
-    return hasDeadlines;
+    return version;
   } catch (error) {
     if (start !== undefined) lines.truncate(start);
     throw error;
   }
 }
 
-function elementsAsJson(chunk: Chunk): unknown[] {
+function elementsAsJson(chunk: Exclude<Chunk, { type: "json" }>): unknown[] {
   switch (chunk.type) {
     case "list":
     case "set":
@@ -95,7 +100,7 @@ function elementsAsJson(chunk: Chunk): unknown[] {
     case "stream":
       return chunk.elements.map(({ id, fields }) => [formatId(id), fields.map(bytesAsJson)]);
     case "bloom":
-      return chunk.elements.map(({ iterator, data }) => [iterator, bytesAsJson(data)]);
+      return chunk.elements.map(({ iterator, data }) => [iterator, { base64: data.toBase64() }]);
   }
 }
 
@@ -132,7 +137,19 @@ class LineWriter {
   }
 
   add(record: object): void {
-    this.#buffered += `${JSON.stringify(record)}\n`;
+    this.#addLine(JSON.stringify(record));
+  }
+
+  /**
+   * Adds a record with a value that is JSON text already. Parsing it would change numbers and the order of
+   * members.
+   */
+  addWithValue(record: object, json: string): void {
+    this.#addLine(`${JSON.stringify(record).slice(0, -1)},"value":${json}}`);
+  }
+
+  #addLine(line: string): void {
+    this.#buffered += `${line}\n`;
     if (this.#buffered.length >= BUFFERED_CHARACTERS) this.flush();
   }
 

@@ -10,8 +10,9 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { FileHandle } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import type { Resumable } from "../../redis/command.ts";
 import { CHECKSUM_BYTES } from "../../redis/rdb/crc64.ts";
-import { FOOTER_BYTES, resultOf } from "../../redis/rdb/dump-payload.ts";
+import { FOOTER_BYTES } from "../../redis/rdb/dump-payload.ts";
 import { OPCODE } from "../../redis/rdb/file-header.ts";
 import { checksumOfFile } from "../../redis/rdb/file-source.ts";
 import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
@@ -64,8 +65,7 @@ export class RdbOutput implements Output {
       this.#beginKey(item, value.payload[0]!);
       buffer.appendRange(value.payload, 1, value.payload.length - FOOTER_BYTES);
       this.#version = versionFor(value.payload[0]!, this.#version);
-    } else if (value.type === "json") throw new Refusal("a JSON document cannot be exported");
-    else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
+    } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
   }
 
   /**
@@ -137,15 +137,13 @@ export class RdbOutput implements Output {
           collection = new CollectionWriter(type);
           collection.writeStart(this.#buffer);
           countPosition = this.#position();
-          writeWideCount(this.#buffer, 0);
+          if (collection.hasCount) writeWideCount(this.#buffer, 0);
         }
         last = part;
-        for (const _ of collection.writeElements(this.#buffer, part)) {
-          if (this.#buffer.length >= BUFFER_BYTES) this.#flush();
-        }
+        this.#drain(collection.writeElements(this.#buffer, part));
       }
       assert(collection !== undefined && last !== undefined, "cannot write a collection without parts");
-      resultOf(collection.writeEnd(this.#buffer, last, VERSION));
+      this.#drain(collection.writeEnd(this.#buffer, last, VERSION));
     } catch (error) {
       this.#truncate(start);
       throw error;
@@ -157,10 +155,16 @@ export class RdbOutput implements Output {
           "but which can crash Redis 8.8 and Valkey 9.1",
       );
     }
+    if (!collection.hasCount) return;
     const count = new ByteWriter(8);
     writeWideCount(count, collection.count);
     if (countPosition < this.#flushedBytes) this.#file.write(count.view(), 0, count.length, countPosition);
     else this.#buffer.view().set(count.view(), countPosition - this.#flushedBytes);
+  }
+
+  /** Runs a function that writes into the buffer, and flushes the buffer whenever it is full. */
+  #drain(writing: Resumable): void {
+    for (const _ of writing) if (this.#buffer.length >= BUFFER_BYTES) this.#flush();
   }
 
   #position(): number {

@@ -4,6 +4,7 @@ import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";
+import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
 import type { RdbField } from "../../redis/rdb/value.ts";
@@ -25,6 +26,7 @@ const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 /** The replies of HPEXPIRETIME that are not times. */
 const NO_FIELD = -2;
 const NO_DEADLINE = -1;
+const NO_FILTER = "ERR not found";
 
 /** A key was deleted while its pages were read. */
 export class Vanished extends Error {
@@ -46,7 +48,8 @@ export async function readCollection(
         pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
     },
   });
-  if (bytes > DUMPED_BYTES_MAX) return inPages();
+  // A filter stores no zeros, so its size does not tell that of its payload.
+  if (bytes > DUMPED_BYTES_MAX || type === "bloom") return inPages();
   let payload: Uint8Array | null;
   try {
     payload = await retrying(job, () => client.commandBytes<Uint8Array | null>(["DUMP", key]));
@@ -78,9 +81,10 @@ export async function* pagesOf(
     job.signal.throwIfAborted();
     return retrying(job, () => client.commandBytes(command));
   };
-  if (type === "json" || type === "bloom") throw new Refusal("the type cannot be exported");
   const exists = async (): Promise<boolean> => (await run<number>("EXISTS", key)) === 1;
   try {
+    if (type === "json") return yield await documentOf(run, key);
+    if (type === "bloom") return yield* filterPages(run, key);
     const length = await run<number>(KEY_TYPE_ROWS[type].lengthCommand, key);
     const count = pageLength(bytes, length);
     if (type === "stream") yield* streamParts(job, client, key, count);
@@ -96,9 +100,24 @@ export async function* pagesOf(
     }
   } catch (error) {
     if (isReply(error, "WRONGTYPE")) throw new Refusal("the key changed its type while it was read");
-    throw isReply(error, NO_STREAM) ? new Vanished() : error;
+    throw isReply(error, NO_STREAM) || isReply(error, NO_FILTER) ? new Vanished() : error;
   }
   if (!(await exists())) throw new Vanished();
+}
+
+async function documentOf(run: Run, key: Uint8Array): Promise<Page> {
+  const text = await run<Uint8Array | null>("JSON.GET", key);
+  if (text === null) throw new Vanished();
+  return { type: "json", elements: [text] };
+}
+
+/** Leaves out the subfilters that are added meanwhile, because the header lacks them. */
+async function* filterPages(run: Run, key: Uint8Array): AsyncGenerator<Page, void> {
+  const next = (iterator: number) => run<[number, Uint8Array]>("BF.SCANDUMP", key, iterator);
+  let [iterator, data] = await next(0);
+  const last = 1 + bytesOf(decodeLayout(data)!);
+  for (; iterator !== 0 && iterator <= last; [iterator, data] = await next(iterator))
+    yield { type: "bloom", elements: [{ iterator, data }] };
 }
 
 async function* listPages(

@@ -4,8 +4,10 @@
  * interrupted can simply run again.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { type KeyType, refusalOfType } from "../../../protocol/key-types.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { Client } from "../../client/cluster-client.ts";
+import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
@@ -140,13 +142,14 @@ class Importer {
   async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
     if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
-      return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
+      return this.#queue.add(destination, { item, type: this.#storable(typeOfPayload(value)), value });
     const { hasFieldExpiry } = Client.runnerOf(this.#client);
     const parts = withLiveFields(value, this.#job.env.clock.wallMs(), hasFieldExpiry);
     const chunks = chunksOf({ type: "parts", parts });
     try {
       const first = (await chunks.next()).value as Chunk;
-      const payload = first.isLast ? resultOf(encodePayload(first, 11)) : undefined;
+      this.#storable(first.type);
+      const payload = first.isLast && !isLargeFilter(first) ? resultOf(encodePayload(first, 11)) : undefined;
       // A single element of the largest size does not fit into the argument of RESTORE.
       if (payload === undefined || payload.length > VALUE_BYTES_MAX)
         return await this.#takeLarge(destination, item, first, chunks);
@@ -158,6 +161,13 @@ class Importer {
     } finally {
       await chunks.return();
     }
+  }
+
+  /** Throws `Refusal` if the cluster cannot store the type yet. */
+  #storable(type: KeyType): KeyType {
+    const refusal = refusalOfType(type, Client.runnerOf(this.#client).features);
+    if (refusal !== undefined) throw new Refusal(refusal);
+    return type;
   }
 
   async #takeLarge(
@@ -191,6 +201,13 @@ class Importer {
       else this.#tally.refusals.add({}, `a function library: ${error.message}`);
     }
   }
+}
+
+/** The chunks of a filter leave out runs of zeros, but its payload has them. */
+function isLargeFilter(chunk: Chunk): boolean {
+  const header = chunk.type === "bloom" ? chunk.elements[0] : undefined;
+  const layout = header && decodeLayout(header.data);
+  return layout !== undefined && bytesOf(layout) > PAYLOAD_BYTES_MAX;
 }
 
 async function* joined(first: Chunk, rest: AsyncIterable<Chunk>): AsyncGenerator<Chunk, void> {

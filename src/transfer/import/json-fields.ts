@@ -59,13 +59,15 @@ export class JsonFields {
     if (!this.has(name)) return undefined;
     const long = this.#longText(name);
     if (long !== undefined) return exactValue(checkedValue(long), 0);
+    const parsed = this.#record[this.#nameOf(name)];
+    return isExact(parsed, DEPTHS[type], type) ? parsed : exactValue(this.text(name), DEPTHS[type]);
+  }
+
+  /** The value of a field that exists, as it is written. A long one may be invalid. */
+  text(name: string): string {
     const written = this.#nameOf(name);
-    const parsed = this.#record[written];
-    if (isExact(parsed, DEPTHS[type], type)) return parsed;
-    const [, json] = membersOf(this.#json)
-      .map(fieldOf)
-      .findLast(([other]) => other === written)!;
-    return exactValue(json, DEPTHS[type]);
+    const isWanted = ([other]: readonly string[]): boolean => other === written;
+    return this.#longText(name) ?? membersOf(this.#json).map(fieldOf).findLast(isWanted)![1];
   }
 
   /**

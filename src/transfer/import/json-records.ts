@@ -5,8 +5,9 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { type CollectionType, KEY_TYPE_ROWS, type KeyType } from "../../../protocol/key-types.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
-import { equalBytes } from "../../lib/bytes.ts";
+import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
+import { uncheckedDocument } from "../../redis/rdb/module-codec.ts";
 import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
 import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
@@ -106,12 +107,14 @@ export class RecordReader {
     const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
-    const isContinued = type !== "string" && own("more") === true;
-    const hasParts = isContinued || (type !== "string" && fields.isLong(this.#valueField));
+    const isWhole = type === "string" || type === "json";
+    const isContinued = !isWhole && own("more") === true;
+    const hasParts = !isWhole && (isContinued || fields.isLong(this.#valueField));
     const keyspace = keyspaceOf(own("keyspace"));
     let content: unknown;
     try {
-      if (!hasParts) content = fields.exact(this.#valueField, type);
+      if (type === "json") content = fields.text(this.#valueField);
+      else if (!hasParts) content = fields.exact(this.#valueField, type);
     } catch (error) {
       if (!(error instanceof Oversized)) throw error;
       return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
@@ -119,12 +122,10 @@ export class RecordReader {
     if ((type === "string" || this.#rules.omitsNulls) && !this.#keeps(content)) return undefined;
     const { omittedNulls } = this.#rules;
     let value: Value;
-    if (hasParts) value = { type: "parts", parts: this.#parts(fields, type) };
-    else
-      value =
-        type === "string"
-          ? { type, bytes: bytesOf(content) }
-          : collectionOf(type, content, own("stream"), this.#keeps);
+    if (type === "string") value = { type, bytes: bytesOf(content) };
+    else if (type === "json") value = uncheckedDocument(() => utf8(content as string));
+    else if (hasParts) value = { type: "parts", parts: this.#parts(fields, type) };
+    else value = collectionOf(type, content, own("stream"), this.#keeps);
     const isEmpty =
       "elements" in value &&
       !KEY_TYPE_ROWS[type].survivesEmpty &&
@@ -146,7 +147,7 @@ export class RecordReader {
     return item;
   }
 
-  async *#parts(first: JsonFields, type: CollectionType): AsyncGenerator<Collection, void> {
+  async *#parts(first: JsonFields, type: Exclude<CollectionType, "json">): AsyncGenerator<Collection, void> {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
       for (const content of fields.exactParts("value", type)) {

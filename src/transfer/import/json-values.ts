@@ -62,7 +62,7 @@ export function bytesOf(value: unknown): Uint8Array {
  * the fields by their values.
  */
 export function collectionOf(
-  type: CollectionType,
+  type: Exclude<CollectionType, "json">,
   value: unknown,
   stream: unknown,
   keeps: Keeps,
@@ -85,9 +85,13 @@ export function collectionOf(
     }
     case "stream":
       return streamOf(items.map(pairOf), stream, keeps);
-    case "json":
-    case "bloom":
-      throw new Refusal("the type cannot be imported");
+    case "bloom": {
+      const chunks = items.map(pairOf);
+      return {
+        type,
+        elements: chunks.map(([at, data]) => ({ iterator: integerOf(at), data: bytesOf(data) })),
+      };
+    }
   }
 }
 

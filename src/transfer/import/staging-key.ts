@@ -1,4 +1,4 @@
-import { KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
+import { KEY_TYPE_ROWS, type ModuleType } from "../../../protocol/key-types.ts";
 import { errorCodeOf } from "../../../protocol/resp/single-command.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
@@ -11,7 +11,7 @@ import type { RdbEntry, RdbField } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
-import { additionOf, type Chunk } from "../values.ts";
+import { additionOf, type Chunk, loadingCommands } from "../values.ts";
 
 type RedisCommand = readonly CommandArgument[];
 
@@ -51,7 +51,7 @@ export class StagingKey {
 
   async append(chunk: Chunk): Promise<void> {
     const { key, length: before } = this;
-    if (chunk.type === "bloom") throw new Refusal("a Bloom filter cannot be imported");
+    if (chunk.type === "json" || chunk.type === "bloom") return this.#load(chunk);
     const isOrdered = chunk.type === "stream" || !additionOf(chunk).isRepeatable;
     const { lengthCommand } = KEY_TYPE_ROWS[chunk.type];
     const measure = (): Promise<number> => this.#client.command<number>([lengthCommand, key]);
@@ -115,11 +115,27 @@ export class StagingKey {
     await this.#client.delete(this.key).catch(() => undefined);
   }
 
+  /** Writes a document, or a part of a filter. The commands of a filter fail if its key was evicted. */
+  async #load(chunk: Extract<Chunk, { type: ModuleType }>): Promise<void> {
+    const commands = [...loadingCommands(this.key, chunk)];
+    const creation = this.length === 0 ? commands.shift() : undefined;
+    if (creation !== undefined) {
+      await retrying(this.#job, async (isRepeated) => {
+        if (isRepeated) await this.#client.delete(this.key);
+        await this.#client.commandBytes(creation);
+      });
+    }
+    await settled([this.prolong(), ...commands.map((command) => this.run(command))]).catch(async (error) => {
+      throw isRejection(error) && error.message === "ERR not found" ? await this.lossOfElements() : error;
+    });
+    this.length += chunk.elements.length;
+  }
+
   /**
    * Adds the elements from `from` on; only lists and streams may begin after the first. Resolves with the
    * number of new members.
    */
-  #add(chunk: Exclude<Chunk, { type: "bloom" }>, from: number): Promise<unknown> | undefined {
+  #add(chunk: Exclude<Chunk, { type: ModuleType }>, from: number): Promise<unknown> | undefined {
     if (chunk.type === "stream") return this.#addEntries(chunk.elements.slice(from));
     // One command adds the whole chunk, so an earlier attempt has added either all elements or none.
     if (from > 0) return undefined;

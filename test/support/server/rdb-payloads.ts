@@ -27,3 +27,8 @@ export function compressedRun(length: number): PayloadPart {
   const packed = [0, 0x61, ...Array.from({ length: references }, () => [0xe0, 0xff, 0]).flat()];
   return [0xc3, countPart(packed.length), countPart(1 + references * 264), packed];
 }
+
+/** The id of the module type ReJSON-RL, as in a file that Redis has written. */
+export function documentId(encoding: number): number[] {
+  return [0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, encoding];
+}

@@ -10,11 +10,12 @@ import { inPieces, restoring } from "./value-commands.ts";
 /** The commands that can be divided: the number of words before their items, and that of each item. */
 const DIVISIBLE = new Map<string, readonly [head: number, step: number]>([
   ...["DEL", "UNLINK"].map((name) => [name, [1, 1]] as const),
-  ...["SADD", "SREM", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "HDEL", "ZREM", "PFADD"].map(
+  ...["SADD", "SREM", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "HDEL", "ZREM", "PFADD", "BF.MADD"].map(
     (name) => [name, [2, 1]] as const,
   ),
   ...["HSET", "HMSET", "ZADD"].map((name) => [name, [2, 2]] as const),
   ["MSET", [1, 2]],
+  ["BF.INSERT", [3, 1]],
 ]);
 const ZADD_OPTIONS = ["NX", "XX", "GT", "LT", "CH", "INCR"];
 const TRIMMING_FLAGS = ["NOMKSTREAM", "DELREF", "ACKED"];
@@ -63,6 +64,8 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
     case "XADD":
     case "XTRIM":
       return withPlainOptions(args);
+    case "BF.LOADCHUNK":
+      return args.length === 4 && args[3]!.length > WHOLE_BYTES_MAX ? smallerChunks(args) : [args];
     default:
       return divided(name, args);
   }
@@ -108,6 +111,15 @@ function singleSets(args: Words): readonly Words[] {
   return sets;
 }
 
+/** Redis takes chunks of 16 MiB. The iterator of a chunk follows from its end, so any cut works. */
+function smallerChunks([name, key, iterator, data]: Words): readonly Words[] {
+  const start = Number(upper(iterator)) - data!.length;
+  return Array.from({ length: Math.ceil(data!.length / WHOLE_BYTES_MAX) }, (_, index) => {
+    const end = Math.min(data!.length, (index + 1) * WHOLE_BYTES_MAX);
+    return wordsOf(name!, key!, start + end, data!.subarray(index * WHOLE_BYTES_MAX, end));
+  });
+}
+
 function divided(name: string, args: Words): readonly Words[] {
   const shape = DIVISIBLE.get(name);
   if (shape === undefined) return [args];
@@ -118,6 +130,7 @@ function divided(name: string, args: Words): readonly Words[] {
     return [args];
   let [head, step] = shape;
   while (name === "ZADD" && ZADD_OPTIONS.includes(upper(args[head]))) head++;
+  while (name === "BF.INSERT" && head < args.length && upper(args[head - 1]) !== "ITEMS") head++;
   if (head >= args.length) return [args];
   const starts = Array.from(
     { length: Math.ceil((args.length - head) / step) },

@@ -11,6 +11,7 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
  *    skips 700.
  */
+import type { Features } from "../../../../protocol/features.ts";
 import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
@@ -94,6 +95,7 @@ class Run {
   readonly #options: FollowOptions;
   readonly #result: FollowResult;
   readonly #target: Target;
+  readonly #features: Features;
   readonly #replicas: RedisReplica[] = [];
   #hasCaughtUp = false;
 
@@ -103,6 +105,7 @@ class Run {
     this.#options = options;
     this.#result = result;
     this.#target = new Target(this.#job, client);
+    this.#features = Client.runnerOf(client).features;
     outer.signal.throwIfAborted();
     outer.signal.addEventListener("abort", this.#interrupted);
   }
@@ -241,7 +244,7 @@ class Run {
     await this.#attach(source, undefined);
     const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
     for (const [primary, file] of files.entries())
-      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!));
+      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!), this.#features);
     return files;
   }
 

@@ -3,6 +3,8 @@
  * extend their deadlines.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
+import type { Features } from "../../../../protocol/features.ts";
+import { refusalOfType } from "../../../../protocol/key-types.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { counted } from "../../../lib/counted.ts";
 import { checkFile } from "../../../redis/rdb/file-check.ts";
@@ -25,7 +27,12 @@ const EMPTY_ZIPLIST_BYTES = 11;
  * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys
  * out, but here a later write would create a part of one, or derive a wrong value from it.
  */
-export async function checkSnapshot(job: Job, file: ReadableFile, primary: string): Promise<void> {
+export async function checkSnapshot(
+  job: Job,
+  file: ReadableFile,
+  primary: string,
+  features: Features,
+): Promise<void> {
   const checkpoint = checkpoints(job);
   const refusals = new Refusals(job);
   job.progress.begin("checking", "bytes", file.size());
@@ -38,8 +45,9 @@ export async function checkSnapshot(job: Job, file: ReadableFile, primary: strin
     for (let record = reader.next(); record !== undefined; record = reader.next()) {
       const waiting = checkpoint();
       if (waiting !== undefined) await waiting;
-      if (record.kind === "library" || (record.kind === "key" && record.database < DATABASES)) continue;
-      const reason = record.kind === "key" ? `the last database is ${DATABASES - 1}` : record.cause;
+      if (record.kind === "library") continue;
+      const reason = record.kind === "key" ? refusalOfKey(record, features) : record.cause;
+      if (reason === undefined) continue;
       if (record.database === undefined) job.warn(`skipped: ${reason}`);
       else refusals.add({ keyspace: keyspaceOf(record.database), key: record.key }, reason);
     }
@@ -54,6 +62,11 @@ export async function checkSnapshot(job: Job, file: ReadableFile, primary: strin
     "BAD_INPUT",
     `${primary} has ${counted(refusals.count, "key")} that Flotilla cannot store, so nothing was written; remove them, or import without --follow`,
   );
+}
+
+function refusalOfKey({ database, value }: RdbKey, features: Features): string | undefined {
+  if (database >= DATABASES) return `the last database is ${DATABASES - 1}`;
+  return value.type === RDB_TYPE.module ? refusalOfType(openValue(value).type, features) : undefined;
 }
 
 /** Returns the number of keys. The next round is read while the target applies the previous one. */

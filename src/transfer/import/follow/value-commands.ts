@@ -10,7 +10,7 @@ import type {
   RdbStreamState,
   RdbValue,
 } from "../../../redis/rdb/value.ts";
-import { additionOf, unpack } from "../../values.ts";
+import { additionOf, loadingCommands, unpack } from "../../values.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 
 const PIECE_ITEMS = 2000;
@@ -30,10 +30,8 @@ export function* commandsOfValue(
     return;
   }
   if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream);
-  else if (value.type === "json") yield wordsOf("JSON.SET", key, "$", value.bytes);
-  else if (value.type === "bloom") {
-    for (const { iterator, data } of value.elements) yield wordsOf("BF.LOADCHUNK", key, iterator, data);
-  } else {
+  else if (value.type === "json" || value.type === "bloom") yield* loadingCommands(key, value);
+  else {
     const { command, items } = additionOf(value);
     yield* inPieces(wordsOf(command, key), items, (words) => words);
   }
