@@ -29,7 +29,10 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
   bitmap: ["Bitmaps"],
   hyperloglog: ["HyperLogLog"],
   geo: ["Geospatial indexes"],
-  json: ["JSON documents"],
+  json: [
+    "JSON documents",
+    "[JSON documents](json.md) describes the paths, the numbers, the limits, and the differences that concern all these commands.",
+  ],
   bloom: [
     "Bloom filters",
     "[Bloom filters](bloom-filters.md) describes their size, their limits, and how to copy one.",

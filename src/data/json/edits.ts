@@ -6,7 +6,7 @@ import type { Splice } from "../../../protocol/log/mutations.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { Work } from "../work-meter.ts";
 import type { Path } from "./path.ts";
-import { Members, type Part, partOf, rebuilt } from "./rebuild.ts";
+import { addPart, type Part, rebuilt, removeMember } from "./rebuild.ts";
 import { select } from "./select.ts";
 import { checkedSize, growthOf, replacing, spliced } from "./splices.ts";
 import {
@@ -19,6 +19,7 @@ import {
   kindOf,
   latin1Of,
   memberNamed,
+  membersByName,
   nameOf,
   nextSibling,
   rootOf,
@@ -29,6 +30,13 @@ import {
 export interface Edit<Result> {
   readonly splices: readonly Splice[];
   readonly result: Result;
+}
+
+/** A member that JSON.DEL removes. */
+interface Removal {
+  readonly name: string;
+  readonly isNumber: boolean;
+  readonly part: Part;
 }
 
 /**
@@ -120,56 +128,57 @@ export function appending({ start, end }: Value, text: Uint8Array): Splice {
 export function merge(target: Value, patch: Value, work: Work): Splice[] {
   if (kindOf(patch) !== "object" || kindOf(target) !== "object")
     return [replacing(target.start, target.end, spliced(patch, withoutNulls(patch, work), work))];
-  const members = new Members(target, work);
-  for (let change = firstChild(patch, work); change !== undefined; change = nextSibling(change, work)) {
-    const name = latin1Of(nameOf(change));
-    const member = members.stored.get(name);
-    if (kindOf(change) === "null") {
-      if (member !== undefined) members.remove(name);
-    } else if (member === undefined) members.add(name, partOf(change, withoutNulls(change, work)));
-    else members.edit(name, merge(member, change, work));
+  const changes = membersByName(patch, work);
+  const parts: Part[] = [];
+  const changed = new Map<string, readonly [Value, Part]>();
+  for (let member = firstChild(target, work); member !== undefined; member = nextSibling(member, work)) {
+    const name = latin1Of(nameOf(member));
+    const part = addPart(parts, member);
+    if (changes.has(name)) changed.set(name, [member, part]);
   }
-  return rebuilt(target, members.parts, work);
+  for (const [name, change] of changes) {
+    const found = changed.get(name);
+    work.charge();
+    if (kindOf(change) === "null") {
+      if (found !== undefined) removeMember(parts, found[1]);
+    } else if (found === undefined) addPart(parts, change, withoutNulls(change, work));
+    else found[1].splices = merge(found[0], change, work);
+  }
+  return rebuilt(target, parts, work);
 }
 
 /** Deletes values within `container`. `targets` is a result of `outermost`, reversed, and is emptied. */
 export function deleteWithin(container: Value, targets: Value[], work: Work): Splice[] {
-  const hasTarget = ({ end }: Value): boolean => targets.length > 0 && targets.at(-1)!.start < end;
-  const takesTarget = ({ start }: Value): boolean =>
-    targets.at(-1)?.start === start && targets.pop() !== undefined;
-  if (kindOf(container) === "object") {
-    const members = new Members(container, work);
-    const removed: string[] = [];
-    for (const [name, member] of members.stored) {
-      if (takesTarget(member)) removed.push(name);
-      else if (hasTarget(member)) members.edit(name, deleteWithin(member, targets, work));
-    }
-    for (const name of inOrderOfRemoval(removed, work)) members.remove(name);
-    return rebuilt(container, members.parts, work);
-  }
+  const isObject = kindOf(container) === "object";
   const parts: Part[] = [];
+  const removed: Removal[] = [];
   for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
-    if (takesTarget(child)) continue;
-    if (parts.at(-1)?.end !== child.start - 1) parts.push(partOf(child));
-    const part = parts.at(-1)!;
+    const targetStart = targets.at(-1)?.start ?? container.end;
+    if (targetStart === child.start) {
+      targets.pop();
+      if (isObject) removed.push(removalOf(child, addPart(parts, child)));
+      continue;
+    }
+    // Elements never move, so adjacent ones share a part.
+    const part = !isObject && parts.at(-1)?.end === child.start - 1 ? parts.at(-1)! : addPart(parts, child);
     part.end = child.end;
-    if (hasTarget(child)) for (const splice of deleteWithin(child, targets, work)) part.splices.push(splice);
+    if (targetStart < child.end)
+      for (const splice of deleteWithin(child, targets, work)) part.splices.push(splice);
   }
+  // Each removal moves a member, so their order decides the order of the remaining members. Redis removes
+  // names in ascending order, and then names that are numbers in descending order.
+  removed.sort((a, b) => {
+    work.charge();
+    if (a.isNumber !== b.isNumber) return a.isNumber ? 1 : -1;
+    return a.isNumber ? Number(b.name) - Number(a.name) : a.name < b.name ? -1 : 1;
+  });
+  for (const { part } of removed) removeMember(parts, part);
   return rebuilt(container, parts, work);
 }
 
-/**
- * Each removal moves a member, so the order of the removals decides the order of the remaining members. Redis
- * removes names in ascending order, and then names that are numbers in descending order.
- */
-function inOrderOfRemoval(names: readonly string[], work: Work): string[] {
-  const keyed = names.map((name) => ({ name, text: name.slice(1, -1), isNumber: /^"\d{1,19}"$/.test(name) }));
-  keyed.sort((a, b) => {
-    work.charge();
-    if (a.isNumber !== b.isNumber) return a.isNumber ? 1 : -1;
-    return a.isNumber ? Number(b.text) - Number(a.text) : a.text < b.text ? -1 : 1;
-  });
-  return keyed.map(({ name }) => name);
+function removalOf(member: Value, part: Part): Removal {
+  const name = latin1Of(nameOf(member)).slice(1, -1);
+  return { name, isNumber: /^\d{1,19}$/.test(name), part };
 }
 
 /** The splices that turn a patch into the result of merging it into an empty object. */
@@ -177,7 +186,7 @@ function withoutNulls(patch: Value, work: Work): Splice[] {
   if (kindOf(patch) !== "object") return [];
   const parts: Part[] = [];
   for (let change = firstChild(patch, work); change !== undefined; change = nextSibling(change, work))
-    if (kindOf(change) !== "null") parts.push(partOf(change, withoutNulls(change, work)));
+    if (kindOf(change) !== "null") addPart(parts, change, withoutNulls(change, work));
   return rebuilt(patch, parts, work);
 }
 

@@ -41,9 +41,9 @@ export type Operand =
   | { readonly kind: "@" | "$"; readonly segments: readonly Segment[] }
   | { readonly kind: "literal"; readonly value: Value };
 
-export const PATH_BYTES_MAX = 64 * 1024;
+const PATH_BYTES_MAX = 64 * 1024;
 /** How deep filters and parentheses may be nested. */
-export const NESTING_MAX = 64;
+const NESTING_MAX = 64;
 
 export const LEGACY_ROOT: Path = { isLegacy: true, segments: [] };
 const ROOT: Path = { isLegacy: false, segments: [] };

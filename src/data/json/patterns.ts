@@ -7,14 +7,15 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Work } from "../work-meter.ts";
 import { contentOf, JsonError, type Value } from "./text.ts";
 
-export const PATTERN_BYTES_MAX = 512;
+const PATTERN_BYTES_MAX = 512;
+const INSTRUCTIONS_MAX = 10_000;
 /** The limit on the bytes of one string times the instructions of its expression. */
-export const MATCH_STEPS_MAX = 4 * 1024 * 1024;
-/** The estimated memory of a compiled expression with its automaton, and of each of its instructions. */
-const PATTERN_HELD_BYTES = 256 * 1024;
-const INSTRUCTION_HELD_BYTES = 256;
-/** A step takes as long as copying about this many bytes. */
+const MATCH_STEPS_MAX = 8 * 1024 * 1024;
+/** Each compiled expression may grow an automaton of several MiB. */
+const KEPT_PATTERNS_MAX = 16;
+/** What the work meter is charged for a step of a match, and for a compilation. */
 const STEP_BYTES = 64;
+const COMPILATION_BYTES = 1024 * 1024;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -45,9 +46,12 @@ export class Patterns {
     const source = fromUtf8(pattern);
     if (!this.#compiled.has(source)) {
       const expression = compile(source);
-      const bytes = PATTERN_HELD_BYTES + (expression?.programSize() ?? 0) * INSTRUCTION_HELD_BYTES;
-      this.#work.hold(bytes);
-      this.#work.charge(bytes);
+      if (expression !== undefined && expression.programSize() > INSTRUCTIONS_MAX)
+        throw new JsonError(
+          `ERR a regular expression may compile to at most ${INSTRUCTIONS_MAX} instructions`,
+        );
+      this.#work.charge(COMPILATION_BYTES);
+      if (this.#compiled.size === KEPT_PATTERNS_MAX) this.#compiled.clear();
       this.#compiled.set(source, expression);
     }
     return this.#compiled.get(source);

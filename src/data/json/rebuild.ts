@@ -1,9 +1,9 @@
 /** Removes, adds and moves the children of an array or object, with splices that log little. */
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { concatBytes } from "../../lib/bytes.ts";
-import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
+import type { Work } from "../work-meter.ts";
 import { replacing, spliced } from "./splices.ts";
-import { COMMA, membersByName, type Value } from "./text.ts";
+import { COMMA, type Value } from "./text.ts";
 
 /** Adjacent children of a container, or a new child from another text. A member includes its name. */
 export interface Part {
@@ -12,50 +12,24 @@ export interface Part {
   end: number;
   /** The edits within the part. */
   splices: Splice[];
+  /** The part's index in its list. */
+  position: number;
 }
 
 const SEPARATOR = Uint8Array.of(COMMA);
 
-export function partOf({ text, nameStart, end }: Value, splices: Splice[] = []): Part {
-  return { text, start: nameStart, end, splices };
+export function addPart(parts: Part[], { text, nameStart, end }: Value, splices: Splice[] = []): Part {
+  const part = { text, start: nameStart, end, splices, position: parts.length };
+  parts.push(part);
+  return part;
 }
 
-/** The members of an object that is being edited. A name is the `latin1Of` its canonical text. */
-export class Members {
-  /** The members before the edit. */
-  readonly stored: ReadonlyMap<string, Value>;
-  readonly parts: Part[] = [];
-  readonly #names: string[] = [];
-  readonly #positions = new Map<string, number>();
-
-  constructor(object: Value, work: Work) {
-    this.stored = membersByName(object, work);
-    work.hold(this.stored.size * 4 * HELD_ITEM_BYTES);
-    for (const [name, member] of this.stored) {
-      work.charge();
-      this.add(name, partOf(member));
-    }
-  }
-
-  add(name: string, part: Part): void {
-    this.#positions.set(name, this.parts.length);
-    this.#names.push(name);
-    this.parts.push(part);
-  }
-
-  edit(name: string, splices: Splice[]): void {
-    this.parts[this.#positions.get(name)!]!.splices = splices;
-  }
-
-  /** As in Redis, the last member takes the place of the removed one. */
-  remove(name: string): void {
-    const position = this.#positions.get(name)!;
-    const [lastName, last] = [this.#names.pop()!, this.parts.pop()!];
-    if (position === this.parts.length) return;
-    this.#names[position] = lastName;
-    this.parts[position] = last;
-    this.#positions.set(lastName, position);
-  }
+/** As in Redis, the last member of an object takes the place of the removed one. */
+export function removeMember(parts: Part[], member: Part): void {
+  const last = parts.pop()!;
+  if (last === member) return;
+  last.position = member.position;
+  parts[member.position] = last;
 }
 
 /**

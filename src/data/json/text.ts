@@ -13,7 +13,7 @@ export const DEPTH_MAX = 127;
 /** The text shares the limit of a value with the header that precedes it. */
 export const DOCUMENT_BYTES_MAX = VALUE_BYTES_MAX - STATE_OFFSET;
 /** Repeated matches and white space can make a reply much larger than its document. */
-export const REPLY_BYTES_MAX = 32 * 1024 * 1024;
+const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 
 export const QUOTE = 0x22;
 export const COMMA = 0x2c;

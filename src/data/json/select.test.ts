@@ -1,0 +1,148 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { workMeter } from "../../../test/support/work-meters.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { CpuLimitExceeded, UNMETERED, type Work } from "../work-meter.ts";
+import { normalizeJson } from "./normalize.ts";
+import { parsePath } from "./path.ts";
+import { select } from "./select.ts";
+import { bytesOf, JsonError, rootOf, type Value } from "./text.ts";
+
+const documentOf = (text: string): Value => rootOf(normalizeJson(utf8(text)));
+const matchesOf = (path: string, root: Value, work: Work = UNMETERED): Value[] =>
+  select(parsePath(utf8(path), work), root, work);
+const textsOf = (path: string, root: Value): string[] =>
+  matchesOf(path, root).map((match) => fromUtf8(bytesOf(match)));
+
+const DOCUMENT = documentOf(String.raw`{
+  "a": {"a": 1, "b": [{"a": 2}]}, "a.b": 3, "q\"'\\": 4, "é\n": 5, "1": 6, "$x": 7, " ": 8, "": 9,
+  "list": [0, 1, 2, 3, 4], "big": [9007199254740992, 9007199254740993], "pattern": "^b",
+  "mixed": [1, 1.0, 2.5, "1", "b\"", "b#", "Ba7", true, false, null, [1, 2], {"x": 1, "y": [2]}],
+  "same": {"y": [2.0], "x": 1}
+}`);
+
+test.each([
+  ["$.a.a", "1"],
+  ["a.b[0].a", "2"],
+  [".['a'].[\"a\"]", "1"],
+  ["$..a.a", "1"],
+  ["$.a..a", "1,2"],
+  ["$.a..*", '1,[{"a":2}],{"a":2},2'],
+  ["$[ 'a.b' , \"1\" , 'none', 'a.b' ]", "3,6,3"],
+  [String.raw`$["q\"'\\"]`, "4"],
+  [String.raw`$['q"\'\\']`, "4"],
+  ["$['é\n', ' ', '']", "5,8,9"],
+  ["$.1", "6"],
+  ["$x", "7"],
+  ["$[1]", ""],
+  ["$.list.1", ""],
+  ["$.list[4,-2,0,5,-99,4]", "4,3,0,0,4"],
+  ["$.list[99999999999999999999999]", ""],
+  ["$.list[1:-1]", "1,2,3"],
+  ["$.list[-2:]", "3,4"],
+  ["$.list[::2]", "0,2,4"],
+  ["$.list[3:1]", ""],
+  ["$.list[?(@ < 1 || @ > 2 && @ != 4)]", "0,3"],
+  ["$.list[?(@ < 1 || @ > 2) && @ != 0]", "3,4"],
+  ["$.list[?@ >= $.a..a && @ <= 1.5]", "1"],
+  ["$.big[?(@ > 9007199254740992)]", "9007199254740993"],
+  ["$.mixed[?(@ == 1)]", "1,1.0"],
+  ['$.mixed[?(@ > "b\\"")]', '"b#"'],
+  ["$.mixed[?(@ >= false || @ == null)]", "true,false,null"],
+  ["$.mixed[?(@ == $.same)]", '{"x":1,"y":[2]}'],
+  ["$.mixed[?(@.x || @[1])]", '[1,2],{"x":1,"y":[2]}'],
+  ["$.mixed[?(@.*[?(@ == 2)])].x", "1"],
+  ["$.a[?(@.none != 1)]", '1,[{"a":2}]'],
+  ["$.mixed[?(@ =~ $.pattern)]", '"b\\"","b#"'],
+  [String.raw`$.mixed[?(@ =~ "(?i)^b.\\d$")]`, '"Ba7"'],
+  ['$.mixed[?(@ =~ "[")]', ""],
+])("%s", (path, expected) => {
+  expect(textsOf(path, DOCUMENT).join()).toBe(expected);
+});
+
+test.each([
+  "",
+  "$.",
+  "$..",
+  "$...a",
+  "$.a b",
+  "$.é",
+  "$[]",
+  "$[01]",
+  "$[0,'a']",
+  "$[::0]",
+  "$[::-1]",
+  "$['\\n']",
+  "$[?(@ = 1)]",
+  "$[?(@.a]",
+])("the path %p is refused", (path) =>
+  expect(() => matchesOf(path, DOCUMENT)).toThrow(/^Error occurred at position \d+, expected/),
+);
+
+test("any path is refused with an error, or selects whole values", () => {
+  const token = fc.constantFrom(
+    ..."$ @ . .. [ ] [? ( ) * , : -1 0 2 a list mixed 'a' \" \\ == < =~ && || null 1.5 é".split(" "),
+    ...[" ", ".a", ".*", "..*", "[*]", "[0]", "[1:]", "[?(@", ")]", "[?(@>0)]"],
+  );
+  const values = new Set(textsOf("$..*", DOCUMENT));
+  let found = 0;
+  fc.assert(
+    fc.property(
+      fc.constantFrom("$.*", "$..", "$.mixed[?@", "a"),
+      fc.array(token, { minLength: 1, maxLength: 5 }),
+      (start, tokens) => {
+        let texts: string[] = [];
+        try {
+          texts = textsOf(start + tokens.join(""), DOCUMENT);
+        } catch (error) {
+          if (!(error instanceof JsonError)) throw error;
+        }
+        found += texts.length;
+        return texts.every((text) => values.has(text));
+      },
+    ),
+    { numRuns: 10_000 },
+  );
+  expect(found).toBeGreaterThan(100);
+});
+
+test.each([
+  [`$${".a".repeat(40_000)}`, "a path may have at most 65536 bytes"],
+  [`$[?${"(".repeat(30_000)}]`, "at most 64 filters and parentheses"],
+  [`$${"[?@".repeat(20_000)}`, "at most 64 filters and parentheses"],
+  [`$[?@ =~ "${"a".repeat(513)}"]`, "at most 512 bytes"],
+  [`$[?@ =~ "${".{1000}".repeat(11)}"]`, "at most 10000 instructions"],
+  ['$[?@ =~ "a{900}b"]', "too complex for a string of 20000 bytes"],
+])("path %# exceeds a limit", (path, message) => {
+  expect(() => matchesOf(path, documentOf(`["${"a".repeat(20_000)}"]`))).toThrow(message);
+});
+
+test("an expression that makes a backtracking engine hang is no problem", () => {
+  expect(matchesOf('$[?@ =~ "^(a+)+$"]', documentOf(`["${"a".repeat(5000)}b"]`))).toEqual([]);
+});
+
+const DEEP = `${"[0,".repeat(120)}0${"]".repeat(120)}`;
+const WIDE = `[${Array(5000).fill('"a"')}]`;
+
+test.each([
+  ["descents", `$${"..*".repeat(10)}`, DEEP],
+  ["unions", `$${"[1,1,1,1]".repeat(100)}`, DEEP],
+  ["nested filters", `$${"..[?@".repeat(10)}.x${"]".repeat(10)}`, DEEP],
+  ["pairs of operands", "$[?$.* < $.*]", WIDE],
+  ["missing names", `$..[${Array(10_000).fill("'a'")}]`, `[${Array(5000).fill("[]")}]`],
+  ["regular expressions", '$[?$.* =~ "[bc]"]', WIDE],
+])("the work meter ends a path with very many %s", (_what, path, text) => {
+  // Each reading of this clock advances it, so a path that does not charge the meter would never end.
+  let nowMs = 0;
+  const work = workMeter({ nowMs: () => (nowMs += 5) });
+  expect(() => work.measure(() => matchesOf(path, documentOf(text), work))).toThrow(CpuLimitExceeded);
+});
+
+test("only the final matches stay held in memory", () => {
+  const work = workMeter();
+  work.measure(() => {
+    const path = parsePath(utf8("$..[?@..*].*"), UNMETERED);
+    const matches = select(path, DOCUMENT, work);
+    expect(work.heldBytes).toBe(64 * matches.length);
+  });
+});
