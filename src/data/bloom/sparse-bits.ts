@@ -22,16 +22,14 @@ export class SparseBits {
 
   has(bit: number): boolean {
     const offset = Math.floor(bit / 8);
-    return ((this.#tree.get(keyAt(offset))?.[offset % BLOCK_BYTES] ?? 0) & maskOf(bit)) !== 0;
+    return ((this.#tree.byteOf(keyAt(offset), offset % BLOCK_BYTES) ?? 0) & maskOf(bit)) !== 0;
   }
 
   set(bit: number): void {
     const offset = Math.floor(bit / 8);
     const key = keyAt(offset);
     const index = offset % BLOCK_BYTES;
-    const block = this.#tree.get(key);
-    if (block === undefined) this.#tree.set(key, ZEROS.with(index, maskOf(bit)));
-    else if (!(block[index]! & maskOf(bit))) this.#tree.setByte(key, index, block[index]! | maskOf(bit));
+    if (!this.#tree.setBits(key, index, maskOf(bit))) this.#tree.set(key, ZEROS.with(index, maskOf(bit)));
   }
 
   /** Returns a copy of the bytes in [start, end). */

@@ -1,5 +1,5 @@
 import { type ByteSink, compareKey, readField, writeField } from "./fields.ts";
-import type { Page } from "./page.ts";
+import { FIELD_HEADER_BYTES, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
 /**
@@ -70,6 +70,11 @@ export class Path {
     for (let height = 1; height < this.pages.length; height++)
       rank += this.pages[height]!.weightBefore(this.indexes[height]!);
     return rank;
+  }
+
+  /** The offset in the leaf at which the content of the value's field begins. */
+  get valueOffset(): number {
+    return this.leaf.valueAt(this.index) + FIELD_HEADER_BYTES;
   }
 
   key(skip = 0): Uint8Array {

@@ -13,7 +13,7 @@
 import { mergeUnderfull, PAGE_LIMITS, type PageLimits, splitOverfull } from "./balance.ts";
 import { Cursor } from "./cursor.ts";
 import { encodeItem, encodeValue, type ItemTest, releaseField, releaseItems } from "./fields.ts";
-import { FIELD_HEADER_BYTES, NO_BYTES, type Page } from "./page.ts";
+import { NO_BYTES, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 import { Path } from "./path.ts";
 import { removeItems } from "./removal.ts";
@@ -64,13 +64,23 @@ export class Tree {
     return isNew;
   }
 
+  /** One byte of a value, without the copy that `get` makes. The value must not be in an overflow page. */
+  byteOf(key: Uint8Array, offset: number): number | undefined {
+    const path = this.#toKey(key);
+    return path.hasKey(key) ? path.leaf.bytes[path.valueOffset + offset] : undefined;
+  }
+
   /**
-   * Changes one byte of a value, and logs only that byte. The value must exist, and not be in an overflow
-   * page.
+   * Sets the bits of `mask` in one byte of a value, so that only this byte is logged. The value must not be
+   * in an overflow page. Returns whether the key exists.
    */
-  setByte(key: Uint8Array, offset: number, byte: number): void {
-    const { leaf, index } = this.#toKey(key);
-    this.#cache.editing(leaf).setByte(leaf.valueAt(index) + FIELD_HEADER_BYTES + offset, byte);
+  setBits(key: Uint8Array, offset: number, mask: number): boolean {
+    const path = this.#toKey(key);
+    if (!path.hasKey(key)) return false;
+    const at = path.valueOffset + offset;
+    const byte = path.leaf.bytes[at]!;
+    if ((byte | mask) !== byte) this.#cache.editing(path.leaf).setByte(at, byte | mask);
+    return true;
   }
 
   /** Returns whether the key existed. */
