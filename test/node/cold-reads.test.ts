@@ -119,6 +119,24 @@ test.each([
   expect(await client.call("INFO", "stats")).toMatch(/keyspace_hits:[01]\r/);
 });
 
+test.each([
+  ["BF.EXISTS", ["member0"], ":1"],
+  ["BF.ADD", ["new"], ":1"],
+  ["BF.INSERT", ["NOCREATE", "ITEMS", "member0", "new"], "*2\r\n:0\r\n:1"],
+])("the blocks of the items of %s are fetched together", async (name, args, reply) => {
+  // An item has 31 bits. The filter has about a dozen leaves, directly below its root.
+  const items = Array.from({ length: 100 }, (_, i) => `member${i}`);
+  const fill = [["BF.INSERT", "filter", "ERROR", "1e-9", "CAPACITY", "3000", "ITEMS", ...items]];
+  const { node, client } = await start(1, { pageCacheBytes: 1 }, fill);
+  // This command fetches the root and the layout.
+  await client.call("BF.CARD", "filter");
+  node.stall();
+  const parked = client.call(name, "filter", ...args);
+  await fetching(node, 5);
+  node.resume();
+  expect([await parked, node.blockingLookups]).toEqual([reply, 0]);
+});
+
 test("the writes of a key on a binary connection keep their order", async () => {
   const { node, client } = await start();
   const binary = await BinaryClient.connect(node.memory.port);
