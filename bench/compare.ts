@@ -7,8 +7,8 @@
  * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF.
  *   Needs redis-server 7.2.
  *
- * - kvrocks: one node beside Kvrocks and Redis, on one hot key and on many keys. Needs kvrocks, redis-server
- *   and redis-benchmark.
+ * - kvrocks: one node beside Kvrocks and Redis, on one hot key and on many keys. Needs kvrocks, redis-server,
+ *   redis-cli and redis-benchmark.
  *
  * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
  *
@@ -154,7 +154,7 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
     return await besideEngines(effort, rocksdbIsThere() ? [...others, "rocksdb"] : others);
   }
   const programs = peer.startsWith("etcd") ? ["etcd"] : ["redis-server", "redis-benchmark"];
-  if (peer === "kvrocks") programs.push("kvrocks");
+  if (peer === "kvrocks") programs.push("kvrocks", "redis-cli");
   const missing = programs.filter((program) => Bun.which(program) === null);
   if (missing.length > 0) {
     console.error(`bench:compare: skipping ${peer}, because the PATH has no ${missing.join(" and no ")}`);

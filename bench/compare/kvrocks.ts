@@ -1,6 +1,7 @@
 /**
  * One node beside Kvrocks, which also stores Redis' data types on disk, and beside Redis. All of them sync
- * every write, and redis-benchmark sends each load to one hot key and to many keys.
+ * every write, and redis-benchmark sends each load to one hot key and to many keys. It fails at the first
+ * error reply.
  */
 import { RedisClient } from "bun";
 import { counted } from "../../src/lib/counted.ts";
@@ -18,10 +19,27 @@ interface Load {
   /** The command that creates each key beforehand, also without the key. */
   readonly fill?: Words;
   readonly clients?: number;
+  /**
+   * The reply to the first call on a key, as text. It is checked because a missing key or path is no error.
+   */
+  readonly firstReply?: string;
 }
 
 const VALUE = "x".repeat(100);
 const FIELDS = Array.from({ length: 20 }, (_, i) => [`field:${i}`, VALUE]).flat();
+/** 1 KB, with the counter at its end, so that a path must skip all other members. */
+const DOCUMENT = JSON.stringify({
+  user: { id: 4711, name: "Ada Lovelace", email: "ada@example.com", roles: ["admin", "author"] },
+  orders: Array.from({ length: 12 }, (_, i) => ({
+    id: 1000 + i,
+    item: `product number ${i}`,
+    price: 19.95,
+    count: 2,
+    isPaid: true,
+  })),
+  visits: 0,
+});
+const SET_DOCUMENT: Words = ["JSON.SET", "$", DOCUMENT];
 const LOADS: readonly Load[] = [
   { command: ["SET", VALUE] },
   { command: ["SET", VALUE], clients: 1 },
@@ -32,7 +50,13 @@ const LOADS: readonly Load[] = [
   { command: ["ZADD", "__rand_int__", "member:__rand_int__"] },
   { command: ["GET"], fill: ["SET", VALUE] },
   { command: ["HGETALL"], fill: ["HSET", ...FIELDS] },
+  { command: SET_DOCUMENT, firstReply: "OK" },
+  { command: ["JSON.NUMINCRBY", "$.visits", "1"], fill: SET_DOCUMENT, firstReply: "[1]" },
+  { command: ["JSON.GET", "$.orders[6].item"], fill: SET_DOCUMENT, firstReply: '["product number 6"]' },
+  { command: ["BF.ADD", "item:__rand_int__"], firstReply: "1" },
 ];
+/** A plain redis-server lacks the commands of modules. */
+const OF_MODULE = /^(JSON|BF)\./;
 
 const MANY_KEYS = 10_000;
 const FILL_PIPELINE = 100;
@@ -54,11 +78,15 @@ export async function besideKvrocks(effort: Effort): Promise<Comparison[]> {
   await using kvrocks = await startKvrocks();
   // A worker thread waits for its write's sync, so the default of 8 lets at most 8 writes share one sync.
   await using wide = await startKvrocks("--workers", String(REDIS_CLIENTS));
-  const sides = { ours, kvrocks, [`kvrocks, ${REDIS_CLIENTS} workers`]: wide, redis };
   const comparisons: Comparison[] = [];
-  for (const [row, { what, command, fill, keys, clients }] of rows.entries()) {
+  for (const [row, { what, command, fill, firstReply, keys, clients }] of rows.entries()) {
+    const peers = { kvrocks, [`kvrocks, ${REDIS_CLIENTS} workers`]: wide };
+    const sides = { ours, ...peers, ...(!OF_MODULE.test(command[0]) && { redis }) };
     const prefix = `row${row}:`;
-    if (fill) for (const servers of Object.values(sides)) await fillKeys(servers, fill, prefix, keys);
+    for (const servers of Object.values(sides)) {
+      if (fill) await fillKeys(servers, fill, prefix, keys);
+      if (firstReply) await expectReply(servers, withKey(command, keyOf(prefix, keys - 1)), firstReply);
+    }
     const words = withKey(command, keys === 1 ? keyOf(prefix, 0) : `${prefix}__rand_int__`);
     // All placeholders share one range. On the hot key, it is wide enough that members rarely repeat.
     const range = keys === 1 ? 1_000_000_000 : keys;
@@ -98,6 +126,13 @@ async function fillKeys({ ports }: Servers, fill: Words, prefix: string, keys: n
   } finally {
     client.close();
   }
+}
+
+async function expectReply({ ports }: Servers, words: Words, expected: string): Promise<void> {
+  // Like redis-benchmark, the connection uses RESP2.
+  const child = Bun.spawn(["redis-cli", "-p", String(ports[0]), ...words], { stdout: "pipe" });
+  const reply = (await child.stdout.text()).trim();
+  if (reply !== expected) throw new Error(`${words[0]} returned ${reply} instead of ${expected}`);
 }
 
 /** redis-benchmark writes its random numbers with twelve digits. */
