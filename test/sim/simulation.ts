@@ -34,6 +34,7 @@ import { StateChecks } from "./checks/state-checks.ts";
 import { CacheWorkload } from "./clients/cache-workload.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { CollectionWorkload } from "./clients/collection-workload.ts";
+import { DocumentClients } from "./clients/document-clients.ts";
 import { JobWorkload } from "./clients/job-workload.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
 import { SimulatedKeyspaces, TEMPORARY_KEYSPACE } from "./clients/keyspaces.ts";
@@ -169,6 +170,7 @@ class Simulation {
   readonly #clients: SimulatedClients;
   readonly #transactions: TransactionClients;
   readonly #collections: CollectionWorkload;
+  readonly #documents: DocumentClients | undefined;
   readonly #lastingKeys: LastingKeys | undefined;
   readonly #pipelined: PipelinedWrites | undefined;
   readonly #watches: WatchWorkload | undefined;
@@ -328,6 +330,14 @@ class Simulation {
       },
       profile.scenario === "writes",
     );
+    if (options.hasDocuments) {
+      this.#documents = new DocumentClients({
+        random: streamOf(seed, "documents"),
+        networkOf: (host) => this.#networkOf(host),
+        spansShards: profile.spansShards === true,
+        observe: (operation) => this.#observe("document", operation),
+      });
+    }
     if (profile.groups !== undefined && options.operationsMax > 0) {
       this.#lastingKeys = new LastingKeys({
         networkOf: (host) => this.#networkOf(host),
@@ -538,6 +548,7 @@ class Simulation {
         ...this.#watches?.counts,
         ...this.#backups?.counts,
         ...this.#jobs?.counts,
+        ...this.#documents?.counts,
         ...this.#diskWaits?.counts,
         ...(this.#cache && { evictions: this.#cache.evictions }),
       },
@@ -582,6 +593,7 @@ class Simulation {
     this.#watches?.start();
     this.#backups?.start();
     void this.#jobs?.start();
+    this.#documents?.start();
     this.#clients.start(clients);
     const transactionClients = scenario === "transactions" ? TRANSACTION_CLIENTS_MAX : isShort ? 1 : clients;
     this.#transactions.start(Math.min(transactionClients, TRANSACTION_CLIENTS_MAX));
@@ -611,6 +623,7 @@ class Simulation {
       this.#keyspaces.isDone &&
       this.#cache?.isDone !== false &&
       this.#jobs?.isDone !== false &&
+      this.#documents?.isDone !== false &&
       this.#lastingKeys?.isDone !== false &&
       this.#pipelined?.isDone !== false &&
       this.#watches?.isDone !== false &&
@@ -716,6 +729,7 @@ class Simulation {
     this.#watches?.committed.observe(machine);
     this.#batches?.observe(machine);
     this.#cache?.logs.observe(machine);
+    this.#documents?.observe(machine);
   }
 
   #stopClients(): void {
@@ -725,6 +739,7 @@ class Simulation {
     this.#keyspaces.stop();
     this.#cache?.stop();
     this.#jobs?.stop();
+    this.#documents?.stop();
     this.#lastingKeys?.stop();
     this.#pipelined?.stop();
     this.#watches?.stop();
@@ -1075,7 +1090,7 @@ class Simulation {
    */
   async #compareContents(): Promise<void> {
     const random = streamOf(this.#options.seed, "contents");
-    while (!this.#clients.isDone || this.#jobs?.isRunning) {
+    while (!this.#clients.isDone || this.#jobs?.isRunning || this.#documents?.isDone === false) {
       await this.#sleep(random.float() * 2 * CONTENT_MS);
       const shard = shardId(random.below(this.#profile.shards));
       for (const machine of this.#machines) this.#checks.checkContent(machine, shard);
@@ -1111,7 +1126,12 @@ class Simulation {
       this.#readInTheEnd(members[number % members.length]!, key).then(() => done++);
     }
     const names = members.map(({ name }) => name);
-    const readers = [this.#lastingKeys ?? [], this.#transactions, this.#collections].flat();
+    const readers = [
+      this.#lastingKeys ?? [],
+      this.#transactions,
+      this.#collections,
+      this.#documents ?? [],
+    ].flat();
     for (const reader of readers) void reader.readAll(names);
     await this.#until(
       () => done === keys.length && readers.every(({ isDone }) => isDone),

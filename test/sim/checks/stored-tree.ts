@@ -19,7 +19,12 @@ const GROUP_PREFIX_BYTES = 7;
 /** `pages`: those with the collection's id, by number. Throws for the first violation. */
 export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number, Buffer>): void {
   const { type, state, usage } = decodeHeader(metadata);
-  const isSorted = type === "zset" || type === "stream" || (type !== "list" && state[0] === 1);
+  if (type === "json") {
+    // A document has its text in place of a root page.
+    JSON.parse(Buffer.from(metadata.subarray(headerBytesOf(metadata))).toString());
+    return;
+  }
+  const isSorted = ["zset", "stream", "bloom"].includes(type) || (type !== "list" && state[0] === 1);
   const walk = new TreeWalk(pages, isSorted);
   const root = Buffer.from(metadata.subarray(headerBytesOf(metadata)));
   const items = walk.itemsBelow(root);

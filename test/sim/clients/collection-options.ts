@@ -23,7 +23,10 @@ export interface CollectionClientOptions {
 }
 
 /** The common prefix of a client's keys. */
-export function drawPrefix({ random, spansShards }: CollectionClientOptions): string {
+export function drawPrefix({
+  random,
+  spansShards,
+}: Pick<CollectionClientOptions, "random" | "spansShards">): string {
   const number = random.below(100);
   return spansShards ? `a-${number}` : `a-{${number}}`;
 }

@@ -8,6 +8,7 @@ import { COLD_DISK_MUTANTS } from "./cold-disk.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
+import { DOCUMENT_MUTANTS } from "./documents.ts";
 import { ELECTION_MUTANTS } from "./elections.ts";
 import { ENGINE_MUTANTS } from "./engine.ts";
 import { EXPIRY_MUTANTS } from "./expiry.ts";
@@ -61,4 +62,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCH_MUTANTS,
   ...BACKUP_MUTANTS,
   ...JOB_QUEUE_MUTANTS,
+  ...DOCUMENT_MUTANTS,
 ];

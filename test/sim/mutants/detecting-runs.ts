@@ -91,6 +91,12 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "new-command-is-used-too-early",
     "level-rises-with-the-first-upgraded-node",
   ],
+  "--scenario upgrade --documents --operations 0 --faults none --no-leaderless --nodes 3": [
+    "new-type-is-logged-below-its-level",
+  ],
+  "--scenario any --documents --operations 0 --faults none --no-leaderless --nodes 3": [
+    "splices-of-a-document-are-logged-in-the-wrong-order",
+  ],
   "--scenario any --faults overload --no-leaderless --nodes 3 --clients 3 --minutes 0.05": [
     "write-queue-is-unbounded",
     "forward-queue-is-unbounded",

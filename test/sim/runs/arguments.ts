@@ -45,6 +45,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--cold", "with disks that delay reads and slow writes down (default: the seed decides)")
     .option("--no-cold", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
+    .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
     .addOption(
       new Option("--library <version>", "use a released client library (default: the current one)").choices(
         RELEASES.map(({ version }) => version),
@@ -69,6 +70,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     isLeaderless: given.leaderless,
     isCold: given.cold,
     evicts: given.evict,
+    hasDocuments: given.documents,
     library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,

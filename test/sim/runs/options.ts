@@ -20,6 +20,8 @@ export interface SimulationOptions {
   readonly isCold: boolean | undefined;
   /** Whether clients keep an evicting keyspace full beside the others. */
   readonly evicts?: boolean | undefined;
+  /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
+  readonly hasDocuments?: boolean | undefined;
   /** The released version of the client library to use, instead of the current one. */
   readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
@@ -58,6 +60,7 @@ export function flagsOf(options: SimulationOptions): string {
     flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
   if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
   if (options.evicts) flags.push("--evict");
+  if (options.hasDocuments) flags.push("--documents");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);
