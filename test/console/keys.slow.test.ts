@@ -192,6 +192,46 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
     });
   });
 
+  test("a document is created and edited as exact text, unless another client has changed it", () =>
+    visit(urlOf({ key: "doc" }), async (page) => {
+      const json = '{"2":9007199254740993,"1":1.0,"s":"<b>\u202e"}';
+      const editor = field(page, "Document");
+      const save = async (text: string, button = "Save"): Promise<void> => {
+        await editor.fill(text);
+        await press(page, button);
+      };
+      await page.getByLabel("Create it as").selectOption("json");
+      await save(json, "Create");
+      await shows(detail(page), /json about .* Saved/);
+      const text = '{\n  "2": 9007199254740993,\n  "1": 1.0,\n  "s": "<b>\\u202e"\n}';
+      expect(await editor.inputValue()).toBe(text);
+
+      await client.command(["EXPIRE", "doc", 3600]);
+      await save(text.slice(0, -1));
+      await shows(detail(page), "EOF while parsing");
+      await save(text.replace("1.0", "2.0"));
+      await becomes(["JSON.GET", "doc"], json.replace("1.0", "2.0"));
+      await shows(detail(page), "Saved");
+      expect(await client.ttl("doc")).toBeGreaterThan(0);
+
+      await client.command(["JSON.SET", "doc", "$", '"theirs"']);
+      await save(text);
+      await shows(detail(page), "the key has changed since it was opened");
+      expect(await client.command<string>(["JSON.GET", "doc"])).toBe('"theirs"');
+      expect(await editor.inputValue()).toBe(text);
+    }));
+
+  test("a Bloom filter shows its figures, and a long document cannot be saved", async () => {
+    await client.command(["BF.INSERT", "filter", "CAPACITY", 500, "ITEMS", "a", "b"]);
+    await client.command(["JSON.SET", "long-doc", "$", JSON.stringify(["x".repeat(300_000)])]);
+    await visit(urlOf({ key: "filter" }), async (page) => {
+      await shows(detail(page), "Items 2 Capacity 500 expansion rate 2 Subfilters 1");
+      await page.goto(urlOf({ key: "long-doc" }));
+      await shows(detail(page), "These are the first 256");
+      expect(await field(page, "Document").isEditable()).toBe(false);
+    });
+  });
+
   test("a HyperLogLog shows its count, and a stream its times and consumer groups", async () => {
     await client.command(["PFADD", "seen", "a", "b", "c", "a"]);
     for (const id of ["7-1", "1700000000000-0", "1700000000000-1"])

@@ -1,4 +1,6 @@
 /** A string value while it is shown in a text area, and the bytes that saving it would store. */
+
+import { indentJson, type JsonLayout, joinJson, layoutOf } from "../../lib/json-text.ts";
 import {
   bytesOfText,
   EDITABLE_BYTES_MAX,
@@ -7,7 +9,6 @@ import {
   escapedText,
   isSame,
 } from "../bytes.ts";
-import { indentJson, type JsonLayout, joinJson, layoutOf } from "./json.ts";
 
 export interface Draft extends EditableText {
   /** The stored value when the editing began. `undefined`: the key did not exist. */

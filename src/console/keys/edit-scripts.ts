@@ -75,6 +75,9 @@ export const UPDATE_AT_INDEX = `${IF_AT_INDEX} call("LSET", ARGV[1], ARGV[3])`;
 /** No command removes by index, so the element is replaced by a unique marker, which LREM then finds. */
 export const REMOVE_AT_INDEX = `permit("LREM", 1, ARGV[3]) ${UPDATE_AT_INDEX} call("LREM", 1, ARGV[3])`;
 
+/** Arguments: the document as JSON.GET has returned it, and its replacement. */
+export const REPLACE_DOCUMENT = `expect(call("JSON.GET") == ARGV[1]) call("JSON.SET", "$", ARGV[2])`;
+
 /**
  * Runs one of the scripts. Throws an error for the user if it has changed nothing, with the text `changed`
  * after a failed check.

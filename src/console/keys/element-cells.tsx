@@ -2,10 +2,10 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { isJsonContainer } from "../../lib/json-text.ts";
 import { EDITABLE_BYTES_MAX, previewOf, previewOfWords } from "../bytes.ts";
 import type { Collection, Element } from "./collections.ts";
 import { draftOf, indented } from "./draft.ts";
-import { isJsonContainer } from "./json.ts";
 
 /** Swedish dates are those of ISO 8601. */
 const DATE_AND_TIME = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "medium" });

@@ -6,9 +6,11 @@ import { parseLine, previewOf } from "../bytes.ts";
 import { Failure } from "../controls.tsx";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
+import { BloomFilter } from "./bloom-filter.tsx";
 import { CollectionEditor } from "./collection-editor.tsx";
 import { COLLECTIONS } from "./collections.ts";
 import { ConsumerGroups } from "./consumer-groups.tsx";
+import { DocumentEditor } from "./document-editor.tsx";
 import { type Draft, isChanged } from "./draft.ts";
 import { Expiry } from "./expiry.tsx";
 import { Explained } from "./explained.tsx";
@@ -76,8 +78,9 @@ function OpenKey(
   // Each reload parses the name again, but the editors must see one key.
   const [key] = useState(props.bytes);
   const storedType = (explanation.type ?? "string") as KeyType;
-  // A collection vanishes with its last element. Its editor stays, because it may hold typed text.
-  const [newType, setNewType] = useState(storedType);
+  // A collection vanishes with its last element. Its editor stays, because it may hold typed text. A
+  // Bloom filter has no editor that could create it again.
+  const [newType, setNewType] = useState<KeyType>(storedType === "bloom" ? "string" : storedType);
   const [refreshes, setRefreshes] = useState(0);
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   useUnsaved(draft !== undefined && isChanged(draft));
@@ -139,15 +142,21 @@ function OpenKey(
         <label class="row">
           This key does not exist. Create it as
           <select value={newType} onChange={({ currentTarget }) => chooseType(currentTarget)}>
-            {["string", ...(store.conflicts === undefined ? Object.keys(COLLECTIONS) : [])].map((option) => (
-              <option key={option}>{option}</option>
-            ))}
+            {["string", ...(store.conflicts === undefined ? [...Object.keys(COLLECTIONS), "json"] : [])].map(
+              (option) => (
+                <option key={option}>{option}</option>
+              ),
+            )}
           </select>
         </label>
       )}
       {type === "string" ? (
         <StringEditor key={refreshes} {...editor} draft={draft} onDraft={setDraft} />
-      ) : type === "json" || type === "bloom" ? null : (
+      ) : type === "json" ? (
+        <DocumentEditor key={refreshes} {...editor} />
+      ) : type === "bloom" ? (
+        <BloomFilter key={refreshes} {...editor} />
+      ) : (
         <CollectionEditor key={`${type} ${refreshes}`} {...editor} type={type} />
       )}
       {exists && type === "stream" && <ConsumerGroups store={store} name={key} version={explanation} />}

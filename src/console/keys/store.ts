@@ -16,7 +16,7 @@ export interface ListedKey {
 }
 
 const URL_KEY_BYTES_MAX = 4096;
-const KEY_CHANGED = "not saved: the key has changed since it was opened; copy your text, then refresh";
+export const KEY_CHANGED = "not saved: the key has changed since it was opened; copy your text, then refresh";
 
 export class Store {
   readonly keyspace: string;
@@ -32,6 +32,11 @@ export class Store {
     this.#api = api;
     this.#writing = { keyspace };
     this.#reading = { ...this.#writing, consistency: readsStale ? "stale" : undefined };
+  }
+
+  /** The same keys, without stale reads. */
+  get consistent(): Store {
+    return new Store(this.#api, this.keyspace, this.conflicts, false);
   }
 
   /** Reads up to `count` keys of a prefix in key order, and returns those that `matches` accepts. */
@@ -85,7 +90,7 @@ export class Store {
   /** Where keys have no revisions, a write between the check and the put goes unnoticed. */
   async #checkAndPut(key: Uint8Array, value: Uint8Array, known: Uint8Array | undefined): Promise<void> {
     // The check must not be a stale read.
-    const current = new Store(this.#api, this.keyspace, this.conflicts, false);
+    const current = this.consistent;
     const stored = await current.get(key).catch((error) => {
       if (hasCode(error, "NO_KEY")) return undefined;
       throw hasCode(error, "WRONG_TYPE") ? new Error(KEY_CHANGED) : error;

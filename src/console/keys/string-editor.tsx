@@ -94,7 +94,7 @@ function ValueForm(
       <textarea
         class="data"
         aria-label="Value"
-        rows={Math.max(ROWS_MIN, text.split("\n", ROWS_MAX).length)}
+        rows={rowsFor(text)}
         spellcheck={false}
         readOnly={limit !== undefined || isViewOnly || action.isRunning}
         value={text}
@@ -147,6 +147,11 @@ function ValueForm(
       )}
     </form>
   );
+}
+
+/** The height of a text area for this text. */
+export function rowsFor(text: string): number {
+  return Math.max(ROWS_MIN, text.split("\n", ROWS_MAX).length);
 }
 
 /** Why a value cannot be edited here, if it cannot. */
