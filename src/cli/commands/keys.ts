@@ -42,7 +42,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     details: [
       "If the key does not exist, the command prints (nil) and exits with code 1. For a",
       "hash, list, set, sorted set or stream, it prints the length and the first",
-      "elements.",
+      "elements. It prints a JSON document as text, and describes a Bloom filter.",
     ],
     examples: ["get user:1", "get user:1 --stale"],
     takesKeys: true,

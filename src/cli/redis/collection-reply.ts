@@ -1,11 +1,14 @@
-/** `get` of a collection: its first elements, read with Redis commands. */
+/**
+ * `get` of a key that is no string, read with Redis commands: the first elements of a collection, a JSON
+ * document, or the figures of a Bloom filter.
+ */
 import { type ElementType, KEY_TYPE_ROWS, keyTypeNamed } from "../../../protocol/key-types.ts";
 import { type BytesReply, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import type { Client, CommandArgument } from "../../client/client.ts";
 import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Reply, valueReply } from "../reply.ts";
-import { rawBytes, replyText } from "./redis-reply.ts";
+import { documentText, rawBytes, replyText } from "./redis-reply.ts";
 
 type Elements = BytesReply[] | Map<BytesReply, BytesReply>;
 
@@ -41,8 +44,9 @@ const READERS: Readonly<Record<ElementType, CollectionReader>> = {
 /** The elements are not from one moment if the key changes meanwhile. */
 export async function collectionReply(client: Client, key: Uint8Array, limit: number): Promise<Reply> {
   const type = keyTypeNamed(await client.command<string>(["TYPE", key]));
-  if (type === undefined || type === "string" || type === "json" || type === "bloom")
-    return valueReply(await client.get(key));
+  if (type === undefined || type === "string") return valueReply(await client.get(key));
+  if (type === "json") return await documentReply(client, key);
+  if (type === "bloom") return await filterReply(client, key);
   const { name, read } = READERS[type];
   const { unit, lengthCommand } = KEY_TYPE_ROWS[type];
   const length = await client.command<number>([lengthCommand, key]);
@@ -58,6 +62,30 @@ export async function collectionReply(client: Client, key: Uint8Array, limit: nu
       `(${name} of ${counted(length, unit[0], unit[1])})\n${replyText(elements, look, type === "zset", Infinity)}`,
     json: () => ({ found: true, type, length, value: replyAsJson(value), more }),
     raw: () => rawBytes(elements),
+  };
+}
+
+async function documentReply(client: Client, key: Uint8Array): Promise<Reply> {
+  const json = await client.commandBytes<Uint8Array | null>(["JSON.GET", key]);
+  if (json === null) return valueReply(undefined);
+  return {
+    ok: true,
+    isValue: true,
+    text: (look) => `(JSON document of ${counted(json.length, "byte")})\n${documentText(json, look)}`,
+    // The value is a string, because most JSON parsers would round its large integers.
+    json: () => ({ found: true, type: "json", value: fromUtf8(json) }),
+    raw: () => json,
+  };
+}
+
+async function filterReply(client: Client, key: Uint8Array): Promise<Reply> {
+  const info = await client.commandBytes(["BF.INFO", key]);
+  return {
+    ok: true,
+    isValue: true,
+    text: (look) => `(Bloom filter)\n${replyText(info, look, false)}`,
+    json: () => ({ found: true, type: "bloom", value: replyAsJson(info) }),
+    raw: () => rawBytes(info),
   };
 }
 

@@ -119,6 +119,31 @@ test.each([
   expect(JSON.parse(json)).toEqual({ found: true, type: expect.any(String), length: 3, value, more: true });
 });
 
+test("a terminal gets a document indented, with its exact numbers and without control characters", async () => {
+  const json = '{"2":9007199254740993,"1":[1.0],"s":"\\u001b\u009b"}';
+  await client.command(["JSON.SET", "doc", "$", json]);
+  const { say } = prompt({ look: { tables: true, colors: false, columns: 40, rows: 4 } });
+  const indented = '{\n  "2": 9007199254740993,\n  "1": [\n    1.0\n  ],\n  "s": "\\u001b\\u009b"\n}';
+  expect(await say("get doc")).toBe(`(JSON document of 47 bytes)\n${indented}`);
+  expect(await say("JSON.GET doc")).toBe(indented);
+  expect(await say("json.get missing")).toBe("(nil)");
+  expect(await say("scan doc")).toContain("(json)");
+  expect(await shell("json.get", "doc")).toEqual([0, `${json.replace("\u009b", "\\u009b")}\n`]);
+  expect(await shell("get", "doc", "--raw")).toEqual([0, Buffer.from(json).toString("latin1")]);
+  const [, output] = await shell("get", "doc", "--json");
+  expect(JSON.parse(output)).toEqual({ found: true, type: "json", value: json });
+  expect(await say(`json.set doc $ '["${"x".repeat(100)}"]'`)).toBe("OK");
+  expect(await say("json.get doc")).toBe(`[\n  "${"x".repeat(37)}... (64 more characters)\n]`);
+});
+
+test("get describes a Bloom filter", async () => {
+  const { say } = prompt();
+  await say("bf.insert filter capacity 500 items a b");
+  expect(await say("get filter")).toStartWith("(Bloom filter)\n1# Capacity => (integer) 500\n");
+  const [, output] = await shell("get", "filter", "--json");
+  expect(JSON.parse(output)).toMatchObject({ type: "bloom", value: { "Number of items inserted": 2 } });
+});
+
 test("only a terminal gets a shortened reply", async () => {
   await client.command(["SADD", "large", ...Array.from({ length: 1500 }, (_, i) => `m${i}`)]);
   const shown = await prompt({ look: { tables: true, colors: false } }).say("smembers large");
@@ -144,6 +169,9 @@ test("help and Tab know Redis commands", async () => {
   await say("sadd tab:set m");
   expect(await say("help hset")).toStartWith("HSET key field value [field value ...]\n  ");
   expect(await say("help redis set")).toStartWith("SET key value [NX | XX | IFEQ");
+  expect(await say("help json.set")).toStartWith("JSON.SET key path value ");
+  expect(await say("help @bloom")).toStartWith("BF.ADD key item\n  ");
+  expect(await repl.complete("JSON.NUMI")).toEqual([["json.numincrby "], "JSON.NUMI"]);
   expect(await repl.complete("hgeta")).toEqual([["hgetall "], "hgeta"]);
   expect(await repl.complete("smembers tab")).toEqual([["tab:set "], "tab"]);
   expect(await repl.complete("mul")).toEqual([["multi "], "mul"]);

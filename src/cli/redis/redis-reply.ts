@@ -1,8 +1,9 @@
 /** Shows the reply to a Redis command, in the notation of redis-cli. */
 import { type BytesReply, numberText, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
-import { utf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
-import { escapeControls } from "../../lib/printable-text.ts";
+import { indentJson } from "../../lib/json-text.ts";
+import { escapeControls, shorten } from "../../lib/printable-text.ts";
 import { quoteWithin } from "../layout.ts";
 import type { Look } from "../look.ts";
 import { quote } from "../quoting.ts";
@@ -26,10 +27,22 @@ export function redisReply(reply: BytesReply, command = ""): Reply {
   return {
     ok: reply !== null,
     isValue: true,
-    text: (look) => replyText(reply, look, returnsScores(command)),
+    text: (look) =>
+      command === "json.get" && reply instanceof Uint8Array
+        ? documentText(reply, look)
+        : replyText(reply, look, returnsScores(command)),
     json: () => ({ result: replyAsJson(reply) }),
     raw: () => rawBytes(reply),
   };
+}
+
+/** JSON text, without quotes. A terminal gets it indented, and a pipe as the node has sent it. */
+export function documentText(json: Uint8Array, look: Look): string {
+  const { tables, columns = Infinity, rows = Infinity } = look;
+  const text = fromUtf8(json);
+  const lines = ((tables ? indentJson(text) : undefined) ?? text).split("\n");
+  const shown = lines.map((line) => (tables ? shorten(line, columns * Math.max(1, rows - 3)) : line));
+  return replyText(shown.join("\n"), look, false);
 }
 
 /** `linesMax` applies only to a terminal. */
