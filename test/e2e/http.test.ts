@@ -348,6 +348,18 @@ describe("commands", () => {
     expect(await http.status("DELETE /v1/keys/typed:hash")).toBe(204);
   });
 
+  test("a document arrives as exact text, and scans name both module types", async () => {
+    const text = '{"2":9007199254740993,"1":1.0}';
+    await http.command(["JSON.SET", "module:document", "$", text]);
+    expect((await http.command(["BF.ADD", "module:filter", "a"])).json).toEqual({ result: true });
+    expect((await http.command(["JSON.GET", "module:document"])).json).toEqual({ result: text });
+    expect((await http.command(["JSON.GET", "module:filter"])).json.code).toBe("WRONG_TYPE");
+    expect((await http.send("GET /v1/keys/module:document")).json.code).toBe("WRONG_TYPE");
+    expect((await http.send("GET /v1/keys?prefix=module:&withTypes=1")).text).toBe(
+      '{"key":"module:document","type":"json"}\n{"key":"module:filter","type":"bloom"}\n',
+    );
+  });
+
   test("a reply that the node streams arrives whole", async () => {
     const items = Array.from({ length: 2000 }, (_, i) => String(i).padEnd(500));
     await client.command(["RPUSH", "long", ...items]);

@@ -38,3 +38,27 @@ test("an ACL rule may name the category of a missing module", async () => {
   expect(await client.call("ACL", "SETUSER", "app", "+@all", "-@search", "-@timeseries")).toBe("+OK");
   expect(await client.call("ACL", "SETUSER", "app", "-@graph")).toContain("Unknown command or category");
 });
+
+test.each([
+  ["+@read", "JSON.GET BF.EXISTS"],
+  ["+@write", "JSON.DEL BF.ADD"],
+  ["+@json", "JSON.GET JSON.DEL"],
+  ["+@all -@json", "BF.EXISTS BF.ADD"],
+  ["+@bloom -@write", "BF.EXISTS"],
+])("the rules %s allow %s", async (rules, allowed) => {
+  using client = await RespClient.connect((await start()).port);
+  expect(await client.call("ACL", "SETUSER", "app", "~*", ...rules.split(" "))).toBe("+OK");
+  const names = ["JSON.GET", "JSON.DEL", "BF.EXISTS", "BF.ADD"];
+  const replies = await client.pipeline(names.map((name) => ["ACL", "DRYRUN", "app", name, "k", "$"]));
+  expect(names.filter((_, at) => replies[at] === "+OK").join(" ")).toBe(allowed);
+});
+
+test.each([
+  ["ReJSON", "json", "json.set"],
+  ["bf", "bloom", "bf.add"],
+])("the module %s has the commands of the category %s", async (module, category, command) => {
+  using client = await RespClient.connect((await start()).port);
+  const names = await client.call("COMMAND", "LIST", "FILTERBY", "MODULE", module);
+  expect(names).toContain(command);
+  expect(await client.call("ACL", "CAT", category)).toBe(names);
+});
