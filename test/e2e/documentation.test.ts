@@ -3,7 +3,7 @@
  * flag is documented.
  */
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseLine, shellWord } from "../../src/cli/command-parser.ts";
@@ -47,13 +47,14 @@ describe("programs", () => {
   const cluster = sharedCluster({ shards: 4 });
   const project = mkdtempSync(join(tmpdir(), "flotilla-readme-"));
   installBuiltPackage(project);
+  symlinkSync(join(ROOT, "node_modules/redis"), join(project, "node_modules/redis"));
   afterAll(() => rmSync(project, { recursive: true }));
 
   const programs = examples("ts").filter(({ code }) => /^import \{.*await /ms.test(code));
 
   test("the pages that need programs have some", () => {
     const pages = new Set(programs.map(({ page }) => page));
-    expect([...pages]).toEqual(["README.md", "docs/client.md", "docs/engine.md"]);
+    expect([...pages]).toEqual(["README.md", "docs/client.md", "docs/engine.md", "docs/redis.md"]);
   });
 
   test.each(programs.map(({ page, code }, i) => [page, i, code] as const))(
@@ -61,7 +62,10 @@ describe("programs", () => {
     async (_page, i, code) => {
       const addresses = `addresses: ${JSON.stringify(cluster().addresses())}`;
       const file = `program-${i}.ts`;
-      writeFileSync(join(project, file), code.replace(/addresses: \[[^\]]*\]/, addresses));
+      const located = code
+        .replace(/addresses: \[[^\]]*\]/, addresses)
+        .replace("redis://127.0.0.1:7001", `redis://${cluster().addresses()[0]}`);
+      writeFileSync(join(project, file), located);
       const expected = [...code.matchAll(/^ *console\.log\(.*\); \/\/ (.*)$/gm)].map((match) => match[1]!);
       expect(expected).toHaveLength(code.split("console.log(").length - 1);
       for (let run = 0; run < 2; run++) {
