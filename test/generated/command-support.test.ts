@@ -11,6 +11,7 @@ const KEYS = ["{t}a", "{t}b"] as const;
 
 /** The commands that a sample needs before it on its connection. */
 const BEFORE: Readonly<Record<string, readonly Word[][]>> = {
+  "bf.reserve": [["DEL", KEYS[0]]],
   exec: [["MULTI"]],
   discard: [["MULTI"]],
   "client|caching": [["CLIENT", "TRACKING", "ON", "OPTIN"]],

@@ -124,6 +124,19 @@ test("replies and errors", async () => {
   }
 });
 
+test("an import goes on after an item that a full filter refuses, because Redis replicates that command", async () => {
+  await send("BF.INSERT f CAPACITY 1 NONSCALING ITEMS a");
+  const replies = await client.pipeline([
+    ["MULTI"],
+    ["IMPORTMARK", "f", "SET", "", ""],
+    ["BF.ADD", "f", "b"],
+    ["BF.MADD", "f", "a", "b"],
+    ["BF.ADD", "g", "a"],
+    ["EXEC"],
+  ]);
+  expect(replies.at(-1)!.replaceAll("\r\n", " ")).toBe("*4 +OK :0 *2 :0 :0 :1");
+});
+
 test("a growing filter misses no item, and stays near its error rate", async () => {
   await send("BF.RESERVE f 0.01 500");
   let accepted = 0;
