@@ -23,8 +23,8 @@ export interface Work {
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
   /**
-   * Counts an item inserted into a sorted tree. Each item raises the command's CPU limit a little, so
-   * that a huge ZADD can finish.
+   * Counts an item that is expensive to store, as in a sorted tree. Each item raises the command's CPU limit
+   * a little, so that a huge ZADD can finish.
    */
   addedItem(): void;
 }

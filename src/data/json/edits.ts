@@ -4,7 +4,7 @@
  */
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { concatBytes } from "../../lib/bytes.ts";
-import type { Work } from "../work-meter.ts";
+import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
 import type { Path } from "./path.ts";
 import { addPart, type Part, rebuilt, removeMember } from "./rebuild.ts";
 import { select } from "./select.ts";
@@ -192,6 +192,8 @@ function withoutNulls(patch: Value, work: Work): Splice[] {
 
 /** The indexes of `matches`, sorted by offset. Repeated matches keep their order. */
 function indexesByOffset(matches: readonly Value[], direction: 1 | -1, work: Work): number[] {
+  // The callers keep a splice and a result for each match.
+  work.hold(matches.length * 3 * HELD_ITEM_BYTES);
   return matches
     .map((_, index) => index)
     .sort((a, b) => {

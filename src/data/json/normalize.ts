@@ -101,6 +101,7 @@ class Normalizer {
         listed.push(hash);
       } else {
         others ??= new Set(listed);
+        this.#work.addedItem();
         mayRepeat ||= others.size === others.add(hash).size;
       }
       if (this.#peek() !== COLON) throw this.#error("expected `:`", "an object");
@@ -232,6 +233,7 @@ class Normalizer {
       this.#length += end - start;
       return;
     }
+    this.#work.addedItem();
     const value = parseNumber(latin1Of({ text: input, start, end }));
     if (typeof value === "number" && !Number.isFinite(value))
       throw this.#error("number out of range", undefined, end - 1);
