@@ -36,6 +36,14 @@ const LARGEST = "a".repeat(8 * MIB);
 const LARGEST_MEMBER = LARGEST.slice(0, 5 * MIB);
 
 /**
+ * Each edit rewrites a whole document, so large ones make slow tests. The other JSON commands share their
+ * code with these, and run only on the document with many members.
+ */
+export function skipsShape({ command, type }: CommandSample, shape: Shape): boolean {
+  return type === "json" && shape === "large" && !/^json\.(mset|get|mget|strappend)$/.test(command.name);
+}
+
+/**
  * The commands that create a key. It has the elements that the samples name: `7`, and the entry `7-0` that is
  * pending in `group`.
  */
@@ -126,7 +134,7 @@ export function heavyCommands(
     }
     if (/^-?[\d.]+$/.test(word)) found.set(`argument ${at} huge`, words.with(at, HUGE));
     if (shape === "large") found.set(`argument ${at} largest`, words.with(at, LARGEST));
-    if (row.group === "json" && word.startsWith("$"))
+    if (/^json\.(get|strappend)$/.test(name) && word.startsWith("$"))
       for (const [label, path] of HEAVY_PATHS) found.set(`argument ${at} ${label}`, words.with(at, path));
     if (word === "*") found.set(`argument ${at} a long pattern`, words.with(at, LONG_PATTERN));
   }

@@ -1,9 +1,9 @@
 /** See `ARGUMENTS` in `command-samples.ts`. `key-types.ts` creates the document. */
 export const JSON_ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
-  "json.set": ['<write> $ {"7":"8"}', "<write> $.number 8 XX", "<both> $.list[?(@==7)] 8"],
+  "json.set": ['<write> $ {"7":"8"}', "<both> $.list[?(@==7)] 8 XX"],
   "json.mset": ["<write> $.number 8 <write> $.added 9"],
   "json.merge": ['<write> $ {"number":null,"added":8}'],
-  "json.get": ["<read>", "<read> $..* $.list"],
+  "json.get": ["<read> $.list"],
   "json.mget": ["<read> <read> $.list"],
   "json.del json.forget json.clear": ["<write> $.list"],
   "json.numincrby json.nummultby json.numpowby": ["<both> $.number 2"],

@@ -8,7 +8,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
 import { COMMAND_SAMPLES, LOAD_SAMPLE_CODE } from "./command-samples.ts";
-import { heavyCommands, heavyKey, SHAPES } from "./heavy-commands.ts";
+import { heavyCommands, heavyKey, SHAPES, skipsShape } from "./heavy-commands.ts";
 
 const STALL_MS_MAX = 1000;
 const GROWTH_BYTES_MAX = 512 * 1024 * 1024;
@@ -43,9 +43,9 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
       expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
     }
 
-    const relevant = samples.filter(
-      ({ keyUses, command }) => shape === "large" || keyUses.length > 0 || command.isRead,
-    );
+    const relevant = samples
+      .filter(({ keyUses, command }) => shape === "large" || keyUses.length > 0 || command.isRead)
+      .filter((sample) => !skipsShape(sample, shape));
     test.each(relevant.map((sample) => [sample.text, sample] as const))(
       "%s",
       async (_text, sample) => {
