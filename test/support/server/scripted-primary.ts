@@ -1,0 +1,41 @@
+/** A Redis primary for `import --follow` with commands of modules, which no installable redis-server has. */
+
+import { createServer } from "node:net";
+import { RespReader } from "../../../protocol/resp/resp.ts";
+import type { CommandArgument } from "../../../src/client/client.ts";
+import { fromUtf8 } from "../../../src/lib/bytes.ts";
+import { freePorts } from "../free-port.ts";
+
+const REPLICATION_ID = "7".repeat(40);
+
+/** Sends each replica the snapshot, and then the commands. */
+export function scriptedPrimary(
+  snapshot: Uint8Array,
+  commands: readonly (readonly CommandArgument[])[],
+): Disposable & { readonly url: string } {
+  const stream = Buffer.concat(
+    commands.flatMap((args) => [Buffer.from(`*${args.length}\r\n`), ...args.map(bulk)]),
+  );
+  const info = `redis_version:8.8.0\r\nmaster_replid:${REPLICATION_ID}\r\nmaster_repl_offset:${stream.length}\r\n`;
+  const start = Buffer.from(`+FULLRESYNC ${REPLICATION_ID} 0\r\n$${snapshot.length}\r\n`);
+  const server = createServer((socket) => {
+    const reader = new RespReader();
+    socket.on("error", () => socket.destroy());
+    socket.on("data", (bytes: Buffer) => {
+      reader.push(bytes);
+      for (let args = reader.next(); args !== undefined; args = reader.next()) {
+        const [name, option] = args.map((word) => fromUtf8(word));
+        if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));
+        else if (option !== "ACK") socket.write(name === "INFO" ? bulk(info) : "+OK\r\n");
+      }
+    });
+  });
+  const [port] = freePorts(1);
+  server.listen(port, "127.0.0.1");
+  return { url: `redis://127.0.0.1:${port}`, [Symbol.dispose]: () => void server.close() };
+}
+
+function bulk(word: CommandArgument): Buffer {
+  const bytes = word instanceof Uint8Array ? word : Buffer.from(`${word}`);
+  return Buffer.concat([Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from("\r\n")]);
+}

@@ -1,0 +1,192 @@
+/** JSON documents and Bloom filters in exports and imports. */
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import { type Client, type CommandArgument, connect } from "../../src/client/client.ts";
+import { DOCUMENT_BYTES_MAX } from "../../src/data/json/text.ts";
+import { exportFile } from "../../src/transfer/export/export.ts";
+import { EXPORT_FORMATS } from "../../src/transfer/export/formats.ts";
+import { followRedis } from "../../src/transfer/import/follow/follow.ts";
+import { IMPORT_FORMATS } from "../../src/transfer/import/formats.ts";
+import { type ImportOptions, importItems } from "../../src/transfer/import/import.ts";
+import { ImportTally } from "../../src/transfer/import/import-tally.ts";
+import { readRedisServer } from "../../src/transfer/import/redis/server-source.ts";
+import { DOCUMENT, LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
+import { scriptedPrimary } from "../support/server/scripted-primary.ts";
+import { testJob } from "../support/test-job.ts";
+
+setDefaultTimeout(60_000);
+
+const directory = mkdtempSync(join(tmpdir(), "flotilla-module-types-"));
+const SERVER = { password: undefined, tls: undefined, temporaryDirectory: directory, hasKeyspace: false };
+const source = await startNode();
+await writeModuleKeys(source.client);
+const STATE = await stateOf(source.client);
+afterAll(async () => {
+  await source[Symbol.asyncDispose]();
+  rmSync(directory, { recursive: true });
+});
+
+async function exported(client: Client, name: string, prefix?: string): Promise<string> {
+  const path = join(directory, name);
+  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(name))!;
+  const job = testJob();
+  const bytes = prefix === undefined ? undefined : Buffer.from(prefix);
+  await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: bytes });
+  expect(job.warnings).toEqual([]);
+  return path;
+}
+
+/** Returns the warnings, which name the keys that were left out. */
+async function imported(
+  client: Client,
+  location: string,
+  options: Partial<ImportOptions> = {},
+): Promise<string[]> {
+  const job = testJob();
+  const format = IMPORT_FORMATS.find(({ pattern }) => pattern.test(location));
+  const items = format?.source(location, job, {}) ?? readRedisServer(location, job, SERVER);
+  const all = { keyspace: DEFAULT_KEYSPACE, replaces: false, isDryRun: false, ...options };
+  await importItems(job, client, items, all, new ImportTally(job));
+  return job.warnings;
+}
+
+function fileOf(...lines: string[]): string {
+  const path = join(directory, "written.jsonl");
+  writeFileSync(path, lines.join("\n"));
+  return path;
+}
+
+async function followed(client: Client, snapshot: string, stream: CommandArgument[][]): Promise<void> {
+  using primary = scriptedPrimary(readFileSync(snapshot), stream);
+  const job = testJob();
+  await followRedis(job, client, primary.url, {
+    ...SERVER,
+    isReadOnly: false,
+    mayEmpty: async () => false,
+    caughtUp: async () => job.stop.abort(new Error("interrupted")),
+  });
+}
+
+test.each(["all.jsonl", "all.rdb"])("an export to %s is imported unchanged", async (name) => {
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  const path = await exported(source.client, name);
+  await copy.client.put("filter:large", "kept");
+  expect(await imported(copy.client, path)).toEqual([]);
+  expect(await copy.client.getText("filter:large")).toBe("kept");
+  expect(await imported(copy.client, path, { replaces: true })).toEqual([]);
+  expect(await stateOf(copy.client)).toEqual(STATE);
+  expect(await copy.client.command<string>(["JSON.GET", "document"])).toBe(DOCUMENT);
+  expect(await copy.client.command<boolean[]>(["BF.MEXISTS", "filter:large", "item 7", "other"])).toEqual([
+    true,
+    false,
+  ]);
+});
+
+test("an import from a running server copies both types", async () => {
+  await using copy = await startNode();
+  expect(await imported(copy.client, `redis://${source.address}`)).toEqual([]);
+  expect(await stateOf(copy.client)).toEqual(STATE);
+});
+
+test("a user without DUMP and RESTORE can export and import both types", async () => {
+  await using copy = await startNode();
+  const limited = async ({ client, address }: typeof copy): Promise<Client> => {
+    await client.command(["ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@all", "-dump", "-restore"]);
+    return connect(address, { user: "limited", password: "secret" });
+  };
+  using reader = await limited(source);
+  using writer = await limited(copy);
+  expect(await imported(writer, await exported(reader, "limited.rdb"))).toEqual([]);
+  expect(await stateOf(copy.client)).toEqual(STATE);
+});
+
+test("JSON Lines embeds the text of a document, and has version 3 only with a new type", async () => {
+  await using node = await startNode();
+  const linesOf = async (prefix: string): Promise<string[]> =>
+    readFileSync(await exported(node.client, "some.jsonl", prefix), "utf8").split("\n");
+  await node.client.command(["JSON.SET", "document", "$", DOCUMENT]);
+  await node.client.command(["BF.ADD", "filter", "a"]);
+  await node.client.command(["HSET", "hash", "a", "1"]);
+  expect((await linesOf("document"))[1]).toBe(`{"key":"document","type":"json","value":${DOCUMENT}}`);
+  const versions = [];
+  for (const prefix of ["document", "filter", "hash"])
+    versions.push(JSON.parse((await linesOf(prefix))[0]!).version);
+  expect(versions).toEqual([3, 3, 1]);
+});
+
+test("a document or filter that cannot be stored is left out, and a dry run reports it", async () => {
+  await using copy = await startNode();
+  const document = (key: string, json: string): string => `{"key":"${key}","type":"json","value":${json}}`;
+  const path = fileOf(
+    document("deep", `${"[".repeat(200)}${"]".repeat(200)}`),
+    document("surrogate", '{"more":true,"a":"\\ud800"}'),
+    document("too large", `["${"x".repeat(DOCUMENT_BYTES_MAX)}"]`),
+    '{"key":"no header","type":"bloom","value":[[9,{"base64":"AAAAAAAAAAA="}]]}',
+    document("largest", `"${"x".repeat(DOCUMENT_BYTES_MAX - 2)}"`),
+    document("spaced", '{ "b": 1, "a": 1.50, "b": 2 }'),
+  );
+  const refused = ["deep", "surrogate", "too large", "no header"].map((key) =>
+    expect.stringContaining(`key "${key}"`),
+  );
+  expect(await imported(copy.client, path, { isDryRun: true })).toEqual(refused);
+  expect(await imported(copy.client, path)).toEqual(refused);
+  expect(await copy.client.command<number>(["DBSIZE"])).toBe(2);
+  expect(await copy.client.command<number>(["JSON.STRLEN", "largest"])).toBe(DOCUMENT_BYTES_MAX - 2);
+  expect(await copy.client.command<string>(["JSON.GET", "spaced"])).toBe('{"b":2,"a":1.5}');
+});
+
+test("a filter for a billion items moves through JSON Lines without its zeros", async () => {
+  await using node = await startNode();
+  await node.client.command(["BF.INSERT", "huge", "CAPACITY", 1_000_000_000, "ITEMS", "a"]);
+  const path = await exported(node.client, "huge.jsonl");
+  expect(readFileSync(path).length).toBeLessThan(100_000);
+  await node.client.delete("huge");
+  expect(await imported(node.client, path)).toEqual([]);
+  expect(await node.client.command<boolean[]>(["BF.MEXISTS", "huge", "a", "b"])).toEqual([true, false]);
+});
+
+test("import --follow loads both types from the snapshot, and replays their commands", async () => {
+  await using original = await startNode();
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  const snapshot = await exported(source.client, "snapshot.rdb");
+  await imported(original.client, snapshot);
+  const [, header] = await original.client.commandBytes<[number, Uint8Array]>([
+    "BF.SCANDUMP",
+    "filter:large",
+    0,
+  ]);
+  const bits = new Uint8Array(1_200_000).map((_, at) => (at % 100_000 === 99_999 ? at % 251 : 0));
+  const many = Array.from({ length: 4100 }, (_, at) => at);
+  const stream: CommandArgument[][] = [
+    ["JSON.NUMINCRBY", "document", "$.z", 0.5],
+    ["JSON.MSET", "first", "$", "[1]", "second", "$", '{"a":1}'],
+    ["JSON.ARRAPPEND", "first", "$", 2],
+    ["JSON.DEL", "document:null"],
+    ["BF.ADD", "filter", "new"],
+    ["BF.INSERT", "inserted", "CAPACITY", 3000, "ITEMS", ...many],
+    ["BF.LOADCHUNK", "loaded", 1, header],
+    ["BF.LOADCHUNK", "loaded", 101 + bits.length, bits],
+    ["RENAME", "filter:large", "renamed"],
+    ["COPY", "document:large", "copied"],
+  ];
+  for (const command of stream) await original.client.commandBytes(command);
+  await followed(copy.client, snapshot, stream);
+  expect(await stateOf(copy.client)).toEqual(await stateOf(original.client));
+});
+
+test("below feature level 6, RESTORE and imports refuse both types, and write nothing", async () => {
+  await using old = await startNode({ program: LEVEL_5 });
+  for (const key of ["document", "filter"]) {
+    const payload = await source.client.commandBytes<Uint8Array>(["DUMP", key]);
+    await expect(old.client.command(["RESTORE", key, 0, payload])).rejects.toThrow("need feature level 6");
+  }
+  const path = await exported(source.client, "refused.rdb");
+  const refusals = Object.keys(STATE).map(() => expect.stringContaining("need feature level 6"));
+  expect(await imported(old.client, path, { isDryRun: true })).toEqual(refusals);
+  expect(await imported(old.client, path)).toEqual(refusals);
+  await expect(followed(old.client, path, [])).rejects.toThrow("so nothing was written");
+  expect(await stateOf(old.client)).toEqual({});
+});
