@@ -1,5 +1,5 @@
 /** JSON documents and Bloom filters in exports and imports. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -148,6 +148,32 @@ test("a filter for a billion items moves through JSON Lines without its zeros", 
   expect(await node.client.command<boolean[]>(["BF.MEXISTS", "huge", "a", "b"])).toEqual([true, false]);
 });
 
+test.each(["changing.jsonl", "changing.rdb"])(
+  "%s keeps the items of a filter that grows, and lacks one that is deleted",
+  async (name) => {
+    await using node = await startNode();
+    const { client } = node;
+    for (const key of ["grows", "deleted"])
+      await client.command(["BF.INSERT", key, "CAPACITY", 2, "ITEMS", "a"]);
+    const send = client.commandBytes.bind(client);
+    const changing = spyOn(client, "commandBytes").mockImplementation(async (command) => {
+      const [word, key, iterator] = command;
+      if (word === "BF.SCANDUMP" && iterator === 1) {
+        await send(["BF.MADD", "grows", "b", "c", "d"]);
+        if (Buffer.from(key as Uint8Array).toString() === "deleted") await send(["DEL", "deleted"]);
+      }
+      return send(command);
+    });
+    const path = await exported(client, name, "grows");
+    const empty = await exported(client, `empty-${name}`, "deleted");
+    changing.mockRestore();
+    await client.command(["FLUSHALL"]);
+    expect([await imported(client, path), await imported(client, empty)]).toEqual([[], []]);
+    expect(await client.command<string[]>(["KEYS", "*"])).toEqual(["grows"]);
+    expect(await client.command<boolean>(["BF.EXISTS", "grows", "a"])).toBe(true);
+  },
+);
+
 test("import --follow loads both types from the snapshot, and replays their commands", async () => {
   await using original = await startNode();
   await using copy = await startNode({ shards: 2, groups: 2 });
@@ -173,7 +199,14 @@ test("import --follow loads both types from the snapshot, and replays their comm
     ["COPY", "document:large", "copied"],
   ];
   for (const command of stream) await original.client.commandBytes(command);
-  await followed(copy.client, snapshot, stream);
+  // DUMP refuses this filter, so the import must move it in pages.
+  const moved = [
+    ["BF.INSERT", "huge", "CAPACITY", 1_000_000_000, "ITEMS", "a"],
+    ["MOVE", "huge", 1],
+  ];
+  await followed(copy.client, snapshot, [...stream, ...moved]);
+  const other = await copy.client.keyspace("1");
+  expect(await other.command<boolean[]>(["BF.MEXISTS", "huge", "a", "b"])).toEqual([true, false]);
   expect(await stateOf(copy.client)).toEqual(await stateOf(original.client));
 });
 

@@ -118,6 +118,13 @@ function sourceOptionsOf(options: Options): SourceOptions {
   };
 }
 
+/** For the types whose name is no noun, or has an irregular plural. */
+const NOUNS: Readonly<Record<string, readonly [one: string, several?: string]>> = {
+  hash: ["hash", "hashes"],
+  json: ["JSON document"],
+  bloom: ["Bloom filter"],
+};
+
 function importReply(tally: ImportTally, isDryRun: boolean): Reply {
   const { written, existing, repeated, expired, libraries, keyspaces, sample, refusals } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
@@ -126,7 +133,7 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
   for (const [name, types] of keyspaces) {
     const counts = Object.entries(types)
       .sort()
-      .map(([type, count]) => counted(count, type, type === "hash" ? "hashes" : undefined));
+      .map(([type, count]) => counted(count, ...(NOUNS[type] ?? [type])));
     lines.push(`  keyspace ${name}: ${counts.join(", ")}`);
   }
   if (isDryRun && sample.length > 0)
