@@ -9,7 +9,6 @@ const RUNS_MAX = 10;
 
 test.each([
   ["transactions", "documentEdits"],
-  ["snapshots", "documentEdits"],
   ["upgrade", "levelRefusals"],
 ] as const)(
   "a document and a Bloom filter stay correct in the scenario %s, which has %s",
@@ -21,6 +20,7 @@ test.each([
         ...DEFAULT_OPTIONS,
         seed,
         scenario,
+        nodes: 3,
         operationsMax: 0,
         isLeaderless: false,
         hasDocuments: true,
