@@ -18,6 +18,10 @@ export interface Search {
 }
 
 const KEY_COLUMNS = 60;
+const UNDO_ADVICE = [
+  "to bring back deleted keys, use restore --only-missing --since <time before>",
+  "to bring back overwritten values, use restore --until <time before>",
+];
 
 export function backupJson({ bytes: size, files, fromMs, manifest, untilMs }: Backup): object {
   return {
@@ -68,7 +72,7 @@ function changeLines(
           "  restore --prefix brings back its keys as they were at that time",
         ];
   }
-  const table = plainTable(["changed at", "to undo, use --until", "change"], {});
+  const table = plainTable(["changed at", "time before", "change"], {});
   for (const { event, key, timeMs, beforeMs, count } of changes) {
     const what = key === undefined ? `${event} of the keyspace` : `${event} ${quoteWithin(key, KEY_COLUMNS)}`;
     table.push([
@@ -77,10 +81,7 @@ function changeLines(
       count === 1 ? what : `${what} and ${count - 1} more`,
     ]);
   }
-  const advice = changes.some(({ event }) => event === "del")
-    ? ["to undo deletes, use restore --only-missing with --since instead of --until"]
-    : [];
-  return [`${subject}:`, ...table.toString().split("\n"), ...advice].map((line) => `  ${line}`);
+  return [`${subject}:`, ...table.toString().split("\n"), ...UNDO_ADVICE].map((line) => `  ${line}`);
 }
 
 function changeJson({ event, key, timeMs, beforeMs, count }: KeyChanges): object {
