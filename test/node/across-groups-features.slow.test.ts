@@ -27,7 +27,9 @@ beforeAll(async () => {
   nodes = await startMemoryNodes(3, {
     shards: GROUPS,
     groups: GROUPS,
-    timings: { tickMs: 50 },
+    // One event loop runs all three nodes, and the largest commands keep it busy for seconds on a busy
+    // machine.
+    timings: { tickMs: 50, requestTimeoutMs: 60_000 },
     secrets: () => ["s".repeat(32)],
   });
   client = await RespClient.connect(nodes[0]!.port);

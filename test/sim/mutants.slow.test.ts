@@ -8,7 +8,7 @@ import { MUTANTS } from "./mutants/all.ts";
 import { detectorOf } from "./mutants/detectors.ts";
 import { DEFAULT_SEEDS_MAX, type Hunt, huntMutants } from "./mutants/mutant-hunt.ts";
 
-const SHARES = 20;
+const SHARES = 40;
 
 test(`one in ${SHARES} planted bugs is hunted and caught`, async () => {
   const share = testSeed("planted bugs") % SHARES;

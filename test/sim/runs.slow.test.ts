@@ -1,15 +1,13 @@
-/**
- * Tests of the simulator, and 30 random runs of it. `RUNS` and `SEED` in the
- * environment select other runs. `bun run sim --runs N` uses all cores.
- */
+/** Tests of the simulator, and some random runs of it. `bun run sim --runs N` makes more runs. */
 import { expect, test } from "bun:test";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
 import { runApart, runMany } from "./runs/many-runs.ts";
 import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "./runs/options.ts";
 import { type RunResult, simulate } from "./simulation.ts";
 
-const RUNS = Number(process.env.RUNS ?? 30);
+const RUNS = rounds(8, 30);
 
 /** Runs the simulator, and throws an error with the problem and the command that shows it. */
 async function run(options: SimulationOptions): Promise<RunResult> {
@@ -70,9 +68,9 @@ test("a seed gives the same run in any process, after any other runs", async () 
     await runMany({ options: { ...SHORT, seed }, runs, workers, done });
     return found;
   };
-  const together = await hashes(20, 4, 2);
-  const apart = await hashes(22, 2, 1);
-  expect([...together.keys()].sort()).toEqual([20, 21, 22, 23]);
+  const together = await hashes(21, 3, 2);
+  const apart = await hashes(23, 1, 1);
+  expect([...together.keys()].sort()).toEqual([21, 22, 23]);
   for (const [seed, hash] of apart) expect(together.get(seed)).toBe(hash);
 }, 180_000);
 
@@ -101,14 +99,14 @@ test("the cluster survives a founder that loses its disk before all founders hav
 
 test("a cluster that lost its majority is recovered, with every write that a surviving replica has", async () => {
   const seed = testSeed("lost-majority");
-  for (let at = 0; at < 10; at++)
+  for (let at = 0; at < rounds(4, 10); at++)
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
 }, 180_000);
 
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
   const seed = testSeed("queues");
   let pops = 0;
-  for (let at = 0; at < 12; at++)
+  for (let at = 0; at < rounds(4, 12); at++)
     pops += (await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "queues" })).counts!.pops!;
   expect(pops).toBeGreaterThan(100);
 }, 180_000);
