@@ -7,11 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-// On a busy machine, a script that reaches its limit may cause an election with the default timeout.
-const cluster = sharedCluster({
-  nodes: 2,
-  flags: ["--election-timeout-ms", "1250", "--script-cpu-ms", "500"],
-});
+const cluster = sharedCluster({ nodes: 2, flags: ["--script-cpu-ms", "500"] });
 const connect = (node: string): Promise<RespClient> => RespClient.connect(cluster().node(node).port);
 const shaOf = (script: string): string => scriptOf(utf8(script)).sha;
 

@@ -25,7 +25,11 @@ const DIFFERENCE = ["ZDIFFSTORE", "d", "5000", ...times(5000, "z")];
 
 describe("three nodes", () => {
   // On a busy machine, two seconds of CPU time may outlast the default timeout.
-  const cluster = sharedCluster({ shards: "default", flags: ["--request-timeout-ms", "60000"] });
+  const cluster = sharedCluster({
+    shards: "default",
+    keepsTimeouts: true,
+    flags: ["--request-timeout-ms", "60000"],
+  });
 
   /** A follower, the leader, and the other follower, after the commands have run on an empty database. */
   async function setUp(commands: string[][] = []): Promise<NodeProcess[]> {

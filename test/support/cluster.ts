@@ -39,6 +39,12 @@ export interface ClusterSpec {
   readonly wrappers?: Readonly<Record<string, readonly string[]>>;
 }
 
+/**
+ * Timeouts for tests that expect every request to succeed. With the defaults, a busy machine causes elections
+ * and lets large commands time out. The first election does not wait for the election timeout.
+ */
+export const PATIENT_FLAGS = ["--election-timeout-ms", "2000", "--request-timeout-ms", "30000"] as const;
+
 /** Longest time until every shard of a cluster with a majority has a leader that serves. */
 const SERVING_MS_MAX = 15_000;
 /** Longest time until a node that was down has caught up. */
