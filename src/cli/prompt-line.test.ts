@@ -95,3 +95,9 @@ test("a transaction takes any command, but no option of Flotilla", () => {
   expect(meaningOf('delete --prefix user:"a "', true)).toBe("usage");
   expect(meaningOf("set k \ud800", true)).toBe("usage");
 });
+
+test("a JSON command keeps the backslashes between single quotes", () => {
+  const document = String.raw`{"path":"C:\\new","quote":"\""}`;
+  for (const prefix of ["", "redis "])
+    expect(meaningOf(`${prefix}JSON.SET k $ '${document}'`)).toEqual(["JSON.SET", "k", "$", document]);
+});

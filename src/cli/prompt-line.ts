@@ -40,7 +40,9 @@ const OPTION = /^(--$|--?[a-z])/i;
 /** `line` has at least one word, and is none of `PROMPT_COMMANDS`, except for help. */
 export function readLine(line: string, isInTransaction: boolean): PromptLine {
   const own = readOwnCommand(line);
-  if (own.kind !== "usage" && !isInTransaction) return own;
+  // Flotilla's quoting reads `\\` between single quotes as one backslash, which would change JSON text.
+  const isJson = own.kind === "redis" && nameOf(own.args).startsWith("json.");
+  if (own.kind !== "usage" && !isInTransaction && !isJson) return own;
   const [prefix, times = "1", redis] = PREFIX.exec(line)!;
   const rest = line.slice(prefix.length);
   const split = splitLine(rest);
