@@ -31,7 +31,7 @@ const NEW_PART_SECONDS = 150;
 const SUITES = {
   quick: (file) => !isSlow(file),
   slow: isSlow,
-  seeded: (file) => /testSeed|fast-check|like-redis/.test(readFileSync(join(ROOT, file), "utf8")),
+  seeded: (file) => /testSeed|fast-check|like-redis|rounds\.ts/.test(readFileSync(join(ROOT, file), "utf8")),
   all: () => true,
 } satisfies Record<string, (file: string) => boolean>;
 
@@ -42,7 +42,7 @@ const command = new Command("run-tests")
   .description("Run the quick tests, or all tests in the given files and folders.")
   .argument("[paths...]")
   .addOption(suiteOption("slow", "run the files named *.slow.test.ts"))
-  .addOption(suiteOption("seeded", "run the files that generate their inputs from the seed"))
+  .addOption(suiteOption("seeded", "run the files whose inputs depend on the seed or on a number of rounds"))
   .addOption(suiteOption("all", "run the quick and the slow tests"))
   .addOption(
     new Option("--update-timings", "run all tests, and record their durations").implies({ suite: "all" }),
