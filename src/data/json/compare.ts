@@ -1,7 +1,7 @@
 /** Compares JSON values, for filters and JSON.ARRINDEX. */
 import { compareBytes } from "../../lib/bytes.ts";
 import type { Work } from "../work-meter.ts";
-import { parseNumber } from "./number.ts";
+import { numberOf } from "./number.ts";
 import {
   bytesOf,
   contentOf,
@@ -23,14 +23,14 @@ import {
 export function isEqual(a: Value, b: Value, numbers: "byValue" | "byType", work: Work): boolean {
   const kind = kindOf(a);
   if (kind !== kindOf(b)) return false;
+  if (kind === "number") {
+    const [x, y] = [numberOf(a), numberOf(b)];
+    return typeof x === typeof y ? x === y : numbers === "byValue" && Number(x) === Number(y);
+  }
   const size = a.end - a.start;
   if (size === b.end - b.start) {
     work.charge(size);
     if (compareBytes(bytesOf(a), bytesOf(b)) === 0) return true;
-  }
-  if (kind === "number") {
-    const [x, y] = [parseNumber(latin1Of(a)), parseNumber(latin1Of(b))];
-    return typeof x === typeof y ? x === y : numbers === "byValue" && Number(x) === Number(y);
   }
   if (!isContainer(a)) return false;
   const members = kind === "object" ? membersByName(b, work) : undefined;
@@ -48,7 +48,7 @@ export function isEqual(a: Value, b: Value, numbers: "byValue" | "byType", work:
 export function orderOf(a: Value, b: Value, work: Work): number {
   switch (kindOf(a) === kindOf(b) ? kindOf(a) : undefined) {
     case "number": {
-      const [x, y] = [parseNumber(latin1Of(a)), parseNumber(latin1Of(b))];
+      const [x, y] = [numberOf(a), numberOf(b)];
       return typeof x === "bigint" && typeof y === "bigint" ? Number(x - y) : Number(x) - Number(y);
     }
     case "string":

@@ -72,12 +72,17 @@ export function editDocument(
   const size = checkedSize(text.length + growthOf(splices));
   const gapMin = Math.max(key.length + SPLICE_BYTES, (text.length * size) / MOVED_BYTES_MAX);
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
-  // The last splice is applied first, so that the offsets of the others stay valid.
-  const logged = joined.map(({ offset, length, value }) => ({
-    offset: STATE_OFFSET + offset,
-    length,
-    value,
-  }));
+  // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the
+  // text go first, because a restore from a backup checks the limit of a value after each splice.
+  const logged: Splice[] = [];
+  const shrinking: Splice[] = [];
+  let removed = 0;
+  for (const { offset, length, value } of joined) {
+    if (value.length >= length) logged.push({ offset: STATE_OFFSET + offset - removed, length, value });
+    else shrinking.push({ offset: STATE_OFFSET + offset, length, value });
+    removed += Math.max(0, length - value.length);
+  }
+  for (const splice of shrinking) logged.push(splice);
   const counted = revision === transaction.revision ? text.length : 0;
   transaction.work.charge(logged.length * size);
   transaction.editMetadata(key, logged.reverse(), Math.max(0, size - counted), event);

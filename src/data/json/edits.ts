@@ -3,15 +3,15 @@
  * leaves the document unchanged.
  */
 import type { Splice } from "../../../protocol/log/mutations.ts";
-import { concatBytes } from "../../lib/bytes.ts";
+import { concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
 import type { Path } from "./path.ts";
-import { addPart, type Part, rebuilt, removeMember } from "./rebuild.ts";
+import { type Change, rebuilt } from "./rebuild.ts";
 import { select } from "./select.ts";
 import { checkedSize, growthOf, replacing, spliced } from "./splices.ts";
 import {
   COLON,
-  COMMA,
+  contentOf,
   DEPTH_MAX,
   depthOf,
   firstChild,
@@ -23,6 +23,7 @@ import {
   nameOf,
   nextSibling,
   rootOf,
+  SEPARATOR,
   type Value,
 } from "./text.ts";
 
@@ -32,12 +33,16 @@ export interface Edit<Result> {
   readonly result: Result;
 }
 
-/** A member that JSON.DEL removes. */
-interface Removal {
-  readonly name: string;
-  readonly isNumber: boolean;
-  readonly part: Part;
+/**
+ * Where JSON.SET writes: in place of `values`, or, if there is a `name`, into a new member of `values[0]`.
+ */
+export interface Places {
+  readonly values: readonly Value[];
+  readonly name?: Uint8Array;
 }
+
+/** The measured memory of a match that is edited, with its splice and its result. */
+const EDITED_MATCH_BYTES = 8 * HELD_ITEM_BYTES;
 
 /**
  * Edits each match. A match that is repeated, or that contains other matches, is edited after those others,
@@ -86,20 +91,11 @@ export function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) throw new JsonError("ERR recursion limit exceeded");
 }
 
-/** Replaces each match with `text`. */
-export function replaceAll(matches: readonly Value[], text: Uint8Array, work: Work): Splice[] {
-  const added = depthOf(text);
-  return outermost(matches, work).map(({ start, end, depth }) => {
-    checkDepth(depth + added);
-    return replacing(start, end, text);
-  });
-}
-
 /**
- * Adds the member that the path names last. Returns no splice if the member exists, or if its object does
- * not. Throws `JsonError` if the path may match several values, or ends in a missing element.
+ * The place of the member that a path names last. Throws `JsonError` if the path may match several values, or
+ * ends in a missing element.
  */
-export function addMember(root: Value, path: Path, text: Uint8Array, work: Work): Splice[] {
+export function placeOfMember(root: Value, path: Path, work: Work): Places {
   const { segments } = path;
   const isStatic = segments.every((segment) =>
     segment.kind === "names"
@@ -108,92 +104,125 @@ export function addMember(root: Value, path: Path, text: Uint8Array, work: Work)
   );
   if (!isStatic) throw new JsonError("Err wrong static path");
   const last = segments.at(-1);
-  if (last?.kind !== "names") {
-    if (select(path, root, work).length === 0) throw new JsonError("ERR array index out of range");
-    return [];
+  if (last?.kind === "names")
+    return { values: select({ segments: segments.slice(0, -1) }, root, work), name: last.names[0]! };
+  if (select(path, root, work).length === 0) throw new JsonError("ERR array index out of range");
+  return { values: [] };
+}
+
+/** Writes `text` to the places. Adds no member if it exists, or if its object does not. */
+export function assign({ values, name }: Places, text: Uint8Array, work: Work): Splice[] {
+  const added = depthOf(text);
+  if (name === undefined) {
+    return outermost(values, work).map(({ start, end, depth }) => {
+      checkDepth(depth + added);
+      return replacing(start, end, text);
+    });
   }
-  const name = last.names[0]!;
-  const [parent] = select({ segments: segments.slice(0, -1) }, root, work);
+  const [parent] = values;
   if (parent === undefined || kindOf(parent) !== "object" || memberNamed(parent, name, work)) return [];
-  checkDepth(parent.depth + 1 + depthOf(text));
+  checkDepth(parent.depth + 1 + added);
   return [appending(parent, concatBytes([name, Uint8Array.of(COLON), text]))];
+}
+
+/**
+ * The values within `after` that have the same names and indexes as `targets` have within `before`. `targets`
+ * is a result of `outermost`, reversed, and is emptied.
+ */
+export function counterparts(before: Value, after: Value | undefined, targets: Value[], work: Work): Value[] {
+  if (after === undefined || targets.at(-1)?.start === before.start) {
+    while (hasTarget(before, targets)) targets.pop();
+    return after === undefined ? [] : [after];
+  }
+  const found: Value[][] = [];
+  const members = kindOf(after) === "object" ? membersByName(after, work) : undefined;
+  let element = kindOf(after) === "array" ? firstChild(after, work) : undefined;
+  for (let child = firstChild(before, work); child !== undefined; child = nextSibling(child, work)) {
+    if (hasTarget(child, targets)) {
+      const other = kindOf(before) === "array" ? element : members?.get(latin1Of(nameOf(child)));
+      found.push(counterparts(child, other, targets, work));
+    }
+    element &&= nextSibling(element, work);
+  }
+  return found.flat();
 }
 
 /** Adds children after the last one. `text` has commas only between them. */
 export function appending({ start, end }: Value, text: Uint8Array): Splice {
-  return replacing(end - 1, end - 1, end - start === 2 ? text : concatBytes([Uint8Array.of(COMMA), text]));
+  return replacing(end - 1, end - 1, end - start === 2 ? text : concatBytes([SEPARATOR, text]));
 }
 
 /** Applies a JSON merge patch (RFC 7396) to `target`. */
 export function merge(target: Value, patch: Value, work: Work): Splice[] {
   if (kindOf(patch) !== "object" || kindOf(target) !== "object")
     return [replacing(target.start, target.end, spliced(patch, withoutNulls(patch, work), work))];
-  const changes = membersByName(patch, work);
-  const parts: Part[] = [];
-  const changed = new Map<string, readonly [Value, Part]>();
+  const patched = membersByName(patch, work);
+  const members = new Map<string, Value>();
   for (let member = firstChild(target, work); member !== undefined; member = nextSibling(member, work)) {
     const name = latin1Of(nameOf(member));
-    const part = addPart(parts, member);
-    if (changes.has(name)) changed.set(name, [member, part]);
+    if (patched.has(name)) members.set(name, member);
   }
-  for (const [name, change] of changes) {
-    const found = changed.get(name);
+  const changes: Change[] = [];
+  for (const [name, value] of patched) {
+    const child = members.get(name);
+    const isNull = kindOf(value) === "null";
     work.charge();
-    if (kindOf(change) === "null") {
-      if (found !== undefined) removeMember(parts, found[1]);
-    } else if (found === undefined) addPart(parts, change, withoutNulls(change, work));
-    else found[1].splices = merge(found[0], change, work);
+    if (child !== undefined || !isNull) work.hold(EDITED_MATCH_BYTES);
+    if (child !== undefined) changes.push({ child, splices: isNull ? undefined : merge(child, value, work) });
+    else if (!isNull) changes.push({ child: value, splices: withoutNulls(value, work) });
   }
-  return rebuilt(target, parts, work);
-}
-
-/** Deletes values within `container`. `targets` is a result of `outermost`, reversed, and is emptied. */
-export function deleteWithin(container: Value, targets: Value[], work: Work): Splice[] {
-  const isObject = kindOf(container) === "object";
-  const parts: Part[] = [];
-  const removed: Removal[] = [];
-  for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
-    const targetStart = targets.at(-1)?.start ?? container.end;
-    if (targetStart === child.start) {
-      targets.pop();
-      if (isObject) removed.push(removalOf(child, addPart(parts, child)));
-      continue;
-    }
-    // Elements never move, so adjacent ones share a part.
-    const part = !isObject && parts.at(-1)?.end === child.start - 1 ? parts.at(-1)! : addPart(parts, child);
-    part.end = child.end;
-    if (targetStart < child.end)
-      for (const splice of deleteWithin(child, targets, work)) part.splices.push(splice);
-  }
-  // Each removal moves a member, so their order decides the order of the remaining members. Redis removes
-  // names in ascending order, and then names that are numbers in descending order.
-  removed.sort((a, b) => {
-    work.charge();
-    if (a.isNumber !== b.isNumber) return a.isNumber ? 1 : -1;
-    return a.isNumber ? Number(b.name) - Number(a.name) : a.name < b.name ? -1 : 1;
-  });
-  for (const { part } of removed) removeMember(parts, part);
-  return rebuilt(container, parts, work);
-}
-
-function removalOf(member: Value, part: Part): Removal {
-  const name = latin1Of(nameOf(member)).slice(1, -1);
-  return { name, isNumber: /^\d{1,19}$/.test(name), part };
+  return rebuilt(target, changes, true, work);
 }
 
 /** The splices that turn a patch into the result of merging it into an empty object. */
 function withoutNulls(patch: Value, work: Work): Splice[] {
   if (kindOf(patch) !== "object") return [];
-  const parts: Part[] = [];
-  for (let change = firstChild(patch, work); change !== undefined; change = nextSibling(change, work))
-    if (kindOf(change) !== "null") addPart(parts, change, withoutNulls(change, work));
-  return rebuilt(patch, parts, work);
+  const changes: Change[] = [];
+  for (let child = firstChild(patch, work); child !== undefined; child = nextSibling(child, work)) {
+    const splices = kindOf(child) === "null" ? undefined : withoutNulls(child, work);
+    if (splices?.length !== 0) changes.push({ child, splices });
+  }
+  // These members were never in the document, so no other member moves into their places.
+  return changes.length === 0 ? [] : rebuilt(patch, changes, false, work);
+}
+
+/** Deletes values within `container`. `targets` is a result of `outermost`, reversed, and is emptied. */
+export function deleteWithin(container: Value, targets: Value[], work: Work): Splice[] {
+  const changes: Change[] = [];
+  for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
+    if (targets.at(-1)?.start === child.start) changes.push({ child: targets.pop()!, splices: undefined });
+    else if (hasTarget(child, targets)) changes.push({ child, splices: deleteWithin(child, targets, work) });
+    if (!hasTarget(container, targets)) break;
+  }
+  const isObject = kindOf(container) === "object";
+  return rebuilt(container, isObject ? inOrderOfRemoval(changes, work) : changes, isObject, work);
+}
+
+/** Whether the next target, which is the last of the list, begins before the end of `value`. */
+function hasTarget(value: Value, targets: readonly Value[]): boolean {
+  return targets.length > 0 && targets.at(-1)!.start < value.end;
+}
+
+/**
+ * Each removal moves a member, so their order decides the order of the remaining members. Redis removes names
+ * in ascending order, and then names that are numbers in descending order.
+ */
+function inOrderOfRemoval(changes: readonly Change[], work: Work): Change[] {
+  const ranked = changes.map((change) => {
+    const name = nameOfBytes(contentOf(nameOf(change.child), work));
+    return { change, rank: /^\d{1,19}$/.test(name) ? -BigInt(name) : name };
+  });
+  ranked.sort(({ rank: a }, { rank: b }) => {
+    work.charge();
+    if (typeof a !== typeof b) return typeof a === "string" ? -1 : 1;
+    return a < b ? -1 : Number(a > b);
+  });
+  return ranked.map(({ change }) => change);
 }
 
 /** The indexes of `matches`, sorted by offset. Repeated matches keep their order. */
 function indexesByOffset(matches: readonly Value[], direction: 1 | -1, work: Work): number[] {
-  // The callers keep a splice and a result for each match.
-  work.hold(matches.length * 3 * HELD_ITEM_BYTES);
+  work.hold(matches.length * EDITED_MATCH_BYTES);
   return matches
     .map((_, index) => index)
     .sort((a, b) => {

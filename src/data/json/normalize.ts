@@ -8,7 +8,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { SAFE_DIGITS } from "../integer.ts";
 import { UNMETERED, type Work } from "../work-meter.ts";
-import { formatNumber, parseNumber } from "./number.ts";
+import { formatNumber, isDigit, numberOf } from "./number.ts";
 import {
   BACKSLASH,
   CLOSE_ARRAY,
@@ -19,7 +19,6 @@ import {
   DOCUMENT_BYTES_MAX,
   documentTooLarge,
   JsonError,
-  latin1Of,
   membersByName,
   OPEN_ARRAY,
   OPEN_OBJECT,
@@ -234,7 +233,7 @@ class Normalizer {
       return;
     }
     this.#work.addedItem();
-    const value = parseNumber(latin1Of({ text: input, start, end }));
+    const value = numberOf({ text: input, start, end });
     if (typeof value === "number" && !Number.isFinite(value))
       throw this.#error("number out of range", undefined, end - 1);
     const text = formatNumber(value);
@@ -304,10 +303,6 @@ class Normalizer {
     const message = at < input.length ? problem : `EOF while parsing ${unfinished}`;
     return new JsonError(`${message} at line ${line} column ${end - lineStart}`);
   }
-}
-
-function isDigit(byte: number): boolean {
-  return byte >= ZERO && byte <= 0x39;
 }
 
 /** FNV-1a. */

@@ -3,17 +3,28 @@
  * a `bigint` here, or a finite double. The text of a double always has a point or an exponent.
  */
 
-import { isInt64 } from "../integer.ts";
-import { JsonError } from "./text.ts";
+import { isInt64, SAFE_DIGITS } from "../integer.ts";
+import { JsonError, latin1Of, type Range } from "./text.ts";
 
 export type JsonNumber = bigint | number;
 
 const INTEGER = /^(0|-?[1-9]\d{0,19})$/;
 
 /** Parses the text of a valid JSON number. `-0` and an integer beyond 64 bits become doubles. */
-export function parseNumber(text: string): JsonNumber {
-  const integer = INTEGER.test(text) ? BigInt(text) : undefined;
-  return integer !== undefined && isJsonInteger(integer) ? integer : Number(text);
+export function numberOf(range: Range): JsonNumber {
+  const { text, start, end } = range;
+  // A filter may read millions of numbers. Most are a few digits, which need no string.
+  let small = end - start <= SAFE_DIGITS ? 0 : -1;
+  for (let at = start; at < end && small >= 0; at++)
+    small = isDigit(text[at]!) ? 10 * small + text[at]! - 0x30 : -1;
+  if (small >= 0) return BigInt(small);
+  const digits = latin1Of(range);
+  const integer = INTEGER.test(digits) ? BigInt(digits) : undefined;
+  return integer !== undefined && isJsonInteger(integer) ? integer : Number(digits);
+}
+
+export function isDigit(byte: number): boolean {
+  return byte >= 0x30 && byte <= 0x39;
 }
 
 function isJsonInteger(value: bigint): boolean {

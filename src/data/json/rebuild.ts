@@ -3,40 +3,36 @@ import type { Splice } from "../../../protocol/log/mutations.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { Work } from "../work-meter.ts";
 import { replacing, spliced } from "./splices.ts";
-import { COMMA, type Value } from "./text.ts";
+import { countChildren, firstChild, nextSibling, SEPARATOR, type Value } from "./text.ts";
 
-/** Adjacent children of a container, or a new child from another text. A member includes its name. */
-export interface Part {
+/** Edits or removes a child of a container. A member from another text is added after the last one. */
+export interface Change {
+  readonly child: Value;
+  /** The edits within the child, or `undefined` to remove it. */
+  readonly splices: readonly Splice[] | undefined;
+}
+
+/** A changed child, or adjacent unchanged ones. A member includes its name. */
+interface Part extends Pick<Change, "splices"> {
   readonly text: Uint8Array;
   readonly start: number;
   end: number;
-  /** The edits within the part. */
-  splices: Splice[];
   /** The part's index in its list. */
   position: number;
 }
 
-const SEPARATOR = Uint8Array.of(COMMA);
-
-export function addPart(parts: Part[], { text, nameStart, end }: Value, splices: Splice[] = []): Part {
-  const part = { text, start: nameStart, end, splices, position: parts.length };
-  parts.push(part);
-  return part;
-}
-
-/** As in Redis, the last member of an object takes the place of the removed one. */
-export function removeMember(parts: Part[], member: Part): void {
-  const last = parts.pop()!;
-  if (last === member) return;
-  last.position = member.position;
-  parts[member.position] = last;
-}
-
 /**
- * The splices after which `container` consists of `parts`. Most parts stay where they are, and the others are
- * written again. The largest part always stays.
+ * The splices that apply the changes in their order. Most children stay where they are, and the others are
+ * written again. The largest part always stays. `fillsGaps`: as in an object of Redis, the last child takes
+ * the place of a removed one.
  */
-export function rebuilt(container: Value, parts: readonly Part[], work: Work): Splice[] {
+export function rebuilt(
+  container: Value,
+  changes: readonly Change[],
+  fillsGaps: boolean,
+  work: Work,
+): Splice[] {
+  const parts = partsAfter(container, changes, fillsGaps, work);
   const sizeOf = (part?: Part): number => (part?.text === container.text ? part.end - part.start : 0);
   let largest = 0;
   for (const [i, part] of parts.entries()) if (sizeOf(part) > sizeOf(parts[largest])) largest = i;
@@ -56,14 +52,54 @@ export function rebuilt(container: Value, parts: readonly Part[], work: Work): S
     const isInOrder =
       (sizeOf(next) === 0 || next!.start > part.start) && (i > largest || part.start < parts[largest]!.start);
     if (sizeOf(part) === 0 || part.start < from || !(i === largest || isInOrder)) {
-      gap.push(spliced(part, part.splices, work));
+      gap.push(spliced(part, part.splices!, work));
       continue;
     }
     closeGap(part.start);
-    for (const splice of part.splices) splices.push(splice);
+    for (const splice of part.splices!) splices.push(splice);
     from = part.end;
     gap = [];
   }
   closeGap(container.end - 1);
   return splices;
+}
+
+/** The parts of which the container consists after the changes. */
+function partsAfter(container: Value, changes: readonly Change[], fillsGaps: boolean, work: Work): Part[] {
+  const changed = changes.map(partOf);
+  const byStart = new Map<number, Part>();
+  let removals = 0;
+  for (const part of changed) {
+    work.charge();
+    if (part.text === container.text) byStart.set(part.start, part);
+    if (part.splices === undefined) removals++;
+  }
+  // A removal moves only the last member. So the earlier children can share parts, however many they are.
+  let fixed =
+    fillsGaps && removals > 0 ? countChildren(container, work) - removals : Number.POSITIVE_INFINITY;
+  const parts: Part[] = [];
+  const add = (part: Part): void => {
+    part.position = parts.push(part) - 1;
+  };
+  let isOpen = false;
+  for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
+    const part = byStart.get(child.nameStart);
+    if (fixed-- > 0 && isOpen && part === undefined) parts.at(-1)!.end = child.end;
+    else add(part ?? partOf({ child, splices: [] }));
+    isOpen = part === undefined;
+  }
+  if (!fillsGaps) return parts.filter(({ splices }) => splices !== undefined);
+  for (const part of changed) {
+    if (part.text !== container.text) add(part);
+    else if (part.splices === undefined) {
+      const last = parts.pop()!;
+      last.position = part.position;
+      if (last !== part) parts[part.position] = last;
+    }
+  }
+  return parts;
+}
+
+function partOf({ child: { text, nameStart, end }, splices }: Change): Part {
+  return { text, start: nameStart, end, splices, position: 0 };
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { workMeter } from "../../../test/support/work-meters.ts";
+import { WORK_LIMITS, workMeter } from "../../../test/support/work-meters.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { CpuLimitExceeded, UNMETERED, type Work } from "../work-meter.ts";
+import { CpuLimitExceeded, UNMETERED, type Work, WorkMeter } from "../work-meter.ts";
 import { normalizeJson } from "./normalize.ts";
 import { parsePath } from "./path.ts";
 import { select } from "./select.ts";
@@ -138,11 +138,21 @@ test.each([
   expect(() => work.measure(() => matchesOf(path, documentOf(text), work))).toThrow(CpuLimitExceeded);
 });
 
-test("only the final matches stay held in memory", () => {
-  const work = workMeter();
+test("a comparison with an operand that matches nothing still charges the work meter for each value", () => {
+  let charges = 0;
+  matchesOf("$[?$.* == $.none]", documentOf(`[${Array(100).fill(0)}]`), {
+    ...UNMETERED,
+    charge: () => charges++,
+  });
+  expect(charges).toBeGreaterThan(100 * 100);
+});
+
+test("matches count as held memory only during the evaluation, so JSON.MGET can read any number of keys", () => {
+  const work = new WorkMeter({ nowMs: () => 0 }, { ...WORK_LIMITS, heldBytesMax: 100_000 }, () => {});
+  const path = parsePath(utf8("$..[?@..* == $.list.*].*"), UNMETERED);
   work.measure(() => {
-    const path = parsePath(utf8("$..[?@..*].*"), UNMETERED);
-    const matches = select(path, DOCUMENT, work);
-    expect(work.heldBytes).toBe(64 * matches.length);
+    expect(select(path, DOCUMENT, work).length).toBeGreaterThan(0);
+    expect(work.heldBytes).toBe(0);
+    expect(() => matchesOf("$.*", documentOf(WIDE), work)).toThrow("a command may hold at most");
   });
 });

@@ -16,9 +16,15 @@ import {
   type Value,
 } from "./text.ts";
 
-/** The values that a path matches, in the order of Redis. A value may occur several times. */
+/** The memory of a `Value`, and of its place in a list that grows by copying. */
+const MATCH_BYTES = 2 * HELD_ITEM_BYTES;
+
+/**
+ * The values that a path matches, in the order of Redis. A value may occur several times. Their memory does
+ * not stay held, so a caller must drop them before its next path, or hold them itself.
+ */
 export function select({ segments }: Pick<Path, "segments">, root: Value, work: Work): Value[] {
-  return segments.length === 0 ? [root] : new Selection(root, work).follow(segments, root);
+  return segments.length === 0 ? [root] : new Selection(root, work).run(segments);
 }
 
 class Selection {
@@ -33,8 +39,14 @@ class Selection {
     this.#work = work;
   }
 
+  run(segments: readonly Segment[]): Value[] {
+    const matches = this.#follow(segments, this.#root);
+    for (const values of [matches, ...(this.#constants?.values() ?? [])]) this.#release(values);
+    return matches;
+  }
+
   /** The memory of the result stays held. */
-  follow(segments: readonly Segment[], start: Value): Value[] {
+  #follow(segments: readonly Segment[], start: Value): Value[] {
     let values: Value[] = [];
     this.#add(values, start);
     for (let i = 0; i < segments.length && values.length > 0; i++) {
@@ -75,11 +87,8 @@ class Selection {
     const positions = this.#positionsOf(indexes, array);
     const missing = new Set(positions);
     const elements = new Map<number, Value>();
-    for (
-      let i = 0, child = firstChild(array, work);
-      child !== undefined;
-      child = nextSibling(child, work), i++
-    ) {
+    let child = firstChild(array, work);
+    for (let i = 0; child !== undefined; child = nextSibling(child, work), i++) {
       if (missing.delete(i)) elements.set(i, child);
       if (missing.size === 0) break;
     }
@@ -102,7 +111,6 @@ class Selection {
   }
 
   #holds(condition: Condition, current: Value): boolean {
-    this.#work.charge();
     switch (condition.kind) {
       case "or":
         return condition.conditions.some((part) => this.#holds(part, current));
@@ -122,14 +130,15 @@ class Selection {
   }
 
   #someValue(operand: Operand, current: Value, test: (value: Value) => boolean): boolean {
+    this.#work.charge();
     if (operand.kind === "literal") return test(operand.value);
     if (operand.kind === "$") {
       this.#constants ??= new Map();
       if (!this.#constants.has(operand))
-        this.#constants.set(operand, this.follow(operand.segments, this.#root));
+        this.#constants.set(operand, this.#follow(operand.segments, this.#root));
       return this.#constants.get(operand)!.some(test);
     }
-    const values = this.follow(operand.segments, current);
+    const values = this.#follow(operand.segments, current);
     const result = values.some(test);
     this.#release(values);
     return result;
@@ -159,11 +168,11 @@ class Selection {
   #add(values: Value[], value: Value | undefined): void {
     this.#work.charge();
     if (value === undefined) return;
-    this.#work.hold(HELD_ITEM_BYTES);
+    this.#work.hold(MATCH_BYTES);
     values.push(value);
   }
 
   #release(values: readonly Value[]): void {
-    this.#work.hold(-values.length * HELD_ITEM_BYTES);
+    this.#work.hold(-values.length * MATCH_BYTES);
   }
 }

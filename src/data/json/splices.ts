@@ -4,11 +4,16 @@
  */
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
+import { NO_BYTES } from "../tree/page.ts";
 import type { Work } from "../work-meter.ts";
 import { DOCUMENT_BYTES_MAX, documentTooLarge, type Range } from "./text.ts";
 
 export function replacing(start: number, end: number, value: Uint8Array): Splice {
   return { offset: start, length: end - start, value };
+}
+
+export function removing(start: number, end: number): Splice {
+  return replacing(start, end, NO_BYTES);
 }
 
 /** The number of bytes that the splices add. Negative if they remove more. */

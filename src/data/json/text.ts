@@ -23,6 +23,7 @@ export const OPEN_ARRAY = 0x5b;
 export const CLOSE_ARRAY = 0x5d;
 export const OPEN_OBJECT = 0x7b;
 export const CLOSE_OBJECT = 0x7d;
+export const SEPARATOR = Uint8Array.of(COMMA);
 
 /** Invalid JSON, an invalid path or an impossible edit. The message is the whole error reply of Redis. */
 export class JsonError extends Error {

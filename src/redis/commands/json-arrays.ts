@@ -1,18 +1,16 @@
 /** The commands for the arrays in JSON documents. */
 import { isEqual } from "../../data/json/compare.ts";
-import { openDocument } from "../../data/json/document.ts";
 import { appending, checkDepth, type Edit } from "../../data/json/edits.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
-import { select } from "../../data/json/select.ts";
-import { checkedSize, replacing, spliced } from "../../data/json/splices.ts";
+import { checkedSize, removing, replacing, spliced } from "../../data/json/splices.ts";
 import {
   COMMA,
   countChildren,
   depthOf,
   elementAt,
-  kindOf,
   nextSibling,
   rootOf,
+  SEPARATOR,
   type Value,
 } from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -24,31 +22,30 @@ import { CommandError, wrongArity } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import {
+  ADD,
   editMatches,
   inspecting,
   jsonCommands,
+  matchesAt,
   NO_KEY,
   NO_PATH,
   pathOf,
   READ,
-  UPDATE,
+  READ_AT_PATH,
+  REMOVE,
   unexpectedKind,
-  useOfPath,
+  writeMatches,
   writeResults,
 } from "./json-parts.ts";
-import { FORMAT_NEEDS_RESP3, parseFormat, writeExpanded } from "./json-replies.ts";
+import { FORMAT_NEEDS_RESP3, parseFormat, writeExpanded, writeLength } from "./json-replies.ts";
 
 const NOT_AN_ARRAY = "not an array";
-const NO_BYTES = new Uint8Array(0);
-const SEPARATOR = Uint8Array.of(COMMA);
 
 export const JSON_ARRAY_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.arrappend",
     arity: -3,
-    flags: ["write", "denyoom"],
-    keys: UPDATE,
-    keyUse: useOfPath,
+    ...ADD,
     summary: "Appends values to each array at a path, and returns the new lengths.",
     syntax: "key path value ...",
     execute: (transaction, args, reply) => {
@@ -59,9 +56,7 @@ export const JSON_ARRAY_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.arrinsert",
     arity: -5,
-    flags: ["write", "denyoom"],
-    keys: UPDATE,
-    keyUse: useOfPath,
+    ...ADD,
     summary: "Inserts values before an index of each array at a path, and returns the new lengths.",
     syntax: "key path index:integer value ...",
     execute: (transaction, args, reply) => insert(transaction, args, integer(args[3]!), reply),
@@ -78,9 +73,7 @@ export const JSON_ARRAY_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.arrtrim",
     arity: 5,
-    flags: ["write"],
-    keys: [keyAt(1, "RW", "delete")],
-    keyUse: useOfPath,
+    ...REMOVE,
     summary: "Keeps only a range of each array at a path, and returns the new lengths.",
     syntax: "key path start:integer stop:integer",
     execute: (transaction, args, reply) => {
@@ -94,26 +87,19 @@ export const JSON_ARRAY_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.arrindex",
     arity: -4,
-    flags: ["readonly"],
-    keys: READ,
+    ...READ,
     summary: "Returns the first index of a value in each array at a path, or -1.",
     syntax: "key path value [start:integer [stop:integer]]",
     execute: findIndexes,
   },
   {
     name: "json.arrlen",
-    arity: -2,
-    flags: ["readonly"],
-    keys: READ,
+    ...READ_AT_PATH,
     summary: "Returns the length of each array at a path.",
-    syntax: "key [path]",
-    execute: inspecting({
-      kind: "array",
-      noKey: NO_KEY,
-      noMatch: NO_PATH,
-      otherKind: `${NO_PATH} or ${NOT_AN_ARRAY}`,
-      write: (array, reply, { work }) => reply.integer(countChildren(array, work)),
-    }),
+    execute: inspecting(
+      { kind: "array", noKey: NO_KEY, noMatch: NO_PATH, otherKind: `${NO_PATH} or ${NOT_AN_ARRAY}` },
+      writeLength,
+    ),
   },
 ]);
 
@@ -162,17 +148,17 @@ function pop(transaction: Transaction, args: Arguments, reply: Reply): void {
   const index = (indexArgument && parseCount(indexArgument)) ?? -1;
   const popped = editMatches(transaction, args[1]!, path, "array", "json.arrpop", (array) => {
     const element = elementAt(array, nearest(index, countChildren(array, work)), work);
-    if (element === undefined) return { splices: [], result: NO_BYTES };
+    if (element === undefined) return { splices: [], result: null };
     const { text, start, end } = element;
     const isLast = text[end] !== COMMA;
     const from = isLast && text[start - 1] === COMMA ? start - 1 : start;
     return {
-      splices: [replacing(from, isLast ? end : end + 1, NO_BYTES)],
+      splices: [removing(from, isLast ? end : end + 1)],
       result: spliced(element, [], work),
     };
   });
   writeResults(reply, path, popped, NOT_AN_ARRAY, (text) => {
-    if (text.length === 0) reply.nullBulk();
+    if (text === null) reply.nullBulk();
     else if (expansion === undefined) reply.bulk(text);
     else writeExpanded(reply, rootOf(text), expansion, undefined, work);
   });
@@ -182,11 +168,10 @@ function trim(array: Value, start: number, stop: number, work: Work): Edit<numbe
   const length = countChildren(array, work);
   const [first, last] = [nearest(start, length), nearest(stop, length)];
   const [from, to] = [array.start + 1, array.end - 1];
-  if (length === 0 || start >= length || first > last)
-    return { splices: [replacing(from, to, NO_BYTES)], result: 0 };
+  if (length === 0 || start >= length || first > last) return { splices: [removing(from, to)], result: 0 };
   const splices = [
-    replacing(from, elementAt(array, first, work)!.start, NO_BYTES),
-    replacing(elementAt(array, last, work)!.end, to, NO_BYTES),
+    removing(from, elementAt(array, first, work)!.start),
+    removing(elementAt(array, last, work)!.end, to),
   ];
   return { splices, result: last - first + 1 };
 }
@@ -197,15 +182,12 @@ function findIndexes(transaction: Transaction, args: Arguments, reply: Reply): v
   const path = pathOf(transaction, args[2]);
   const [start = 0, stop = 0] = args.slice(4).map(integer);
   const wanted = rootOf(normalizeJson(args[3]!, work));
-  const document = openDocument(transaction, args[1]!);
-  const matches = document && select(path, document.root, work);
-  if (matches === undefined || (path.isLegacy && matches.length === 0)) throw new CommandError(NO_PATH);
-  if (!path.isLegacy) reply.arrayHeader(matches.length);
-  for (const match of path.isLegacy ? [matches[0]!] : matches) {
-    if (kindOf(match) === "array") reply.integer(indexOf(match, wanted, start, stop, work));
-    else if (path.isLegacy) throw new CommandError(unexpectedKind("array"));
-    else reply.nullBulk();
-  }
+  const matches = matchesAt(transaction, args[1]!, path);
+  if (matches === undefined) throw new CommandError(NO_PATH);
+  const expected = { kind: "array", noMatch: NO_PATH, otherKind: unexpectedKind("array") } as const;
+  writeMatches(reply, path, matches, expected, (array) =>
+    reply.integer(indexOf(array, wanted, start, stop, work)),
+  );
 }
 
 /** `stop` is exclusive, and 0 means the end. */

@@ -7,6 +7,7 @@ import { LEGACY_ROOT, type Path, parsePath } from "../../data/json/path.ts";
 import { select } from "../../data/json/select.ts";
 import { JsonError, type Kind, kindOf, type Value } from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import type { CommandRow, Execute } from "../command.ts";
@@ -17,9 +18,15 @@ import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
 
 /** A filter in a path reveals values, so even a command that only counts needs the permission to read. */
-export const READ = [keyAt(1, "RO", "access")];
-export const UPDATE = [keyAt(1, "RW", "update")];
-export const READ_AND_UPDATE = [keyAt(1, "RW", "access", "update")];
+export const READ = { flags: ["readonly"], keys: [keyAt(1, "RO", "access")] } as const;
+export const READ_AT_PATH = { ...READ, arity: -2, syntax: "key [path]" } as const;
+/** For writes whose second argument is a path. */
+export const ADD = {
+  flags: ["write", "denyoom"],
+  keys: [keyAt(1, "RW", "update")],
+  keyUse: useOfPath,
+} as const;
+export const REMOVE = { flags: ["write"], keys: [keyAt(1, "RW", "delete")], keyUse: useOfPath } as const;
 
 export const NO_KEY = "ERR could not perform this operation on a key that doesn't exist";
 export const NO_PATH = "ERR Path does not exist";
@@ -79,35 +86,51 @@ export function unexpectedKind(kind: Kind): string {
   return `WRONGTYPE wrong type of path value - expected ${kind}`;
 }
 
-/** A read of one property of each match. */
-export interface Inspection {
-  /** The property exists only for values of this kind. */
-  readonly kind: Kind;
-  /** The error for a missing key with a JSONPath. With a legacy path, the reply is null. */
-  readonly noKey: string;
-  /** The errors for a legacy path. Without `noMatch`, the reply is null. */
+/** What a read expects of the matches of its path, and the errors for a legacy path that does not meet it. */
+export interface Expectation {
+  /** With a JSONPath, the reply has a null for each match of another kind. */
+  readonly kind?: Kind;
+  readonly otherKind?: string;
+  /** Without it, the reply is null. */
   readonly noMatch?: string;
-  readonly otherKind: string;
-  write(value: Value, reply: Reply, transaction: Transaction): void;
 }
 
-/** Executes `COMMAND key [path]`. With a JSONPath, the reply has a null for each match of another kind. */
-export function inspecting({ kind, noKey, noMatch, otherKind, write }: Inspection): Execute {
+/** Returns `undefined` if the key is missing. A legacy path yields only its first match. */
+export function matchesAt(transaction: Transaction, key: Uint8Array, path: Path): Value[] | undefined {
+  const root = openDocument(transaction, key)?.root;
+  const matches = root && select(path, root, transaction.work);
+  return path.isLegacy ? matches?.slice(0, 1) : matches;
+}
+
+/** Writes something for each result of `matchesAt`, or a null if the key is missing. */
+export function writeMatches(
+  reply: Reply,
+  { isLegacy }: Path,
+  matches: readonly Value[] | undefined,
+  { kind, otherKind, noMatch }: Expectation,
+  write: (match: Value) => void,
+): void {
+  const isUnmatched = isLegacy && matches?.length === 0;
+  if (isUnmatched && noMatch !== undefined) throw new CommandError(noMatch);
+  if (isUnmatched || matches === undefined) reply.nullBulk();
+  else if (!isLegacy) reply.arrayHeader(matches.length);
+  for (const match of matches ?? []) {
+    if (kind === undefined || kindOf(match) === kind) write(match);
+    else if (isLegacy) throw new CommandError(otherKind!);
+    else reply.nullBulk();
+  }
+}
+
+/** Executes `COMMAND key [path]`. `noKey` is the error for a missing key with a JSONPath. */
+export function inspecting(
+  expectation: Expectation & { readonly noKey: string },
+  write: (match: Value, reply: Reply, work: Work) => void,
+): Execute {
   return (transaction, args, reply) => {
     const path = pathOf(transaction, args[2]);
-    const document = openDocument(transaction, args[1]!);
-    if (document === undefined && !path.isLegacy) throw new CommandError(noKey);
-    const matches = document === undefined ? [] : select(path, document.root, transaction.work);
-    if (path.isLegacy) {
-      const [first] = matches;
-      if (first === undefined && document !== undefined && noMatch !== undefined)
-        throw new CommandError(noMatch);
-      if (first !== undefined && kindOf(first) !== kind) throw new CommandError(otherKind);
-    } else reply.arrayHeader(matches.length);
-    for (const match of path.isLegacy ? [matches[0]] : matches) {
-      if (match !== undefined && kindOf(match) === kind) write(match, reply, transaction);
-      else reply.nullBulk();
-    }
+    const matches = matchesAt(transaction, args[1]!, path);
+    if (matches === undefined && !path.isLegacy) throw new CommandError(expectation.noKey);
+    writeMatches(reply, path, matches, expectation, (match) => write(match, reply, transaction.work));
   };
 }
 

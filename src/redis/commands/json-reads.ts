@@ -1,24 +1,13 @@
 /** The commands that read JSON values of any kind, and those that read objects. */
 import { TransactionAborted } from "../../data/errors.ts";
 import { openDocument } from "../../data/json/document.ts";
-import { formattedSize, type Layout } from "../../data/json/format.ts";
-import { parseNumber } from "../../data/json/number.ts";
+import type { Layout } from "../../data/json/format.ts";
+import { numberOf } from "../../data/json/number.ts";
 import { LEGACY_ROOT, type Path, parsePath } from "../../data/json/path.ts";
 import { select } from "../../data/json/select.ts";
-import {
-  bytesOf,
-  checkedReplySize,
-  contentOf,
-  countChildren,
-  firstChild,
-  JsonError,
-  kindOf,
-  latin1Of,
-  nameOf,
-  nextSibling,
-  type Value,
-} from "../../data/json/text.ts";
+import { bytesOf, checkedReplySize, JsonError, kindOf, type Value } from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import { NO_BYTES } from "../../data/tree/page.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -30,11 +19,14 @@ import {
   inspecting,
   isWrongType,
   jsonCommands,
+  matchesAt,
   NO_KEY,
   NO_PATH,
   pathOf,
   READ,
+  READ_AT_PATH,
   unexpectedKind,
+  writeMatches,
 } from "./json-parts.ts";
 import {
   arrayOf,
@@ -43,6 +35,8 @@ import {
   parseFormat,
   sizeOfAll,
   writeExpanded,
+  writeLength,
+  writeNames,
   writeText,
 } from "./json-replies.ts";
 
@@ -54,7 +48,7 @@ interface GetOptions {
   expansion: Expansion | undefined;
 }
 
-const NO_BYTES = new Uint8Array(0);
+const MATCHED = { noMatch: NO_PATH };
 const NO_LAYOUT: Layout = { indent: NO_BYTES, newline: NO_BYTES, space: NO_BYTES };
 const NOT_AN_OBJECT = `${NO_PATH} or not an object`;
 
@@ -77,9 +71,9 @@ const JSON_DEBUG: CommandRow = {
       execute: (transaction, args, reply) => {
         const path = pathOf(transaction, args[3]);
         const matches = matchesAt(transaction, args[2]!, path);
-        if (!path.isLegacy) reply.arrayHeader(matches?.length ?? 0);
-        else if (matches === undefined) reply.integer(0);
-        for (const { start, end } of matches ?? []) reply.integer(end - start);
+        if (matches === undefined && path.isLegacy) reply.integer(0);
+        else
+          writeMatches(reply, path, matches ?? [], MATCHED, ({ start, end }) => reply.integer(end - start));
       },
     },
   ]),
@@ -90,8 +84,7 @@ export const JSON_READ_COMMANDS: readonly CommandRow[] = [
     {
       name: "json.get",
       arity: -2,
-      flags: ["readonly"],
-      keys: READ,
+      ...READ,
       summary: "Returns the values at one or more paths as JSON text.",
       differences: ["With several paths, the members of the reply have the order of the paths."],
       syntax:
@@ -111,102 +104,52 @@ export const JSON_READ_COMMANDS: readonly CommandRow[] = [
     },
     {
       name: "json.type",
-      arity: -2,
-      flags: ["readonly"],
-      keys: READ,
+      ...READ_AT_PATH,
       summary: "Returns the type of each value at a path.",
-      syntax: "key [path]",
       execute: (transaction, args, reply) => {
         const path = pathOf(transaction, args[2]);
-        const root = openDocument(transaction, args[1]!)?.root;
-        const matches = root && select(path, root, transaction.work);
+        const matches = matchesAt(transaction, args[1]!, path);
         if (reply.protocolVersion === 3) reply.arrayHeader(1);
-        if (matches === undefined || (path.isLegacy && matches.length === 0)) reply.nullBulk();
-        else if (path.isLegacy) reply.text(typeNameOf(matches[0]!));
-        else {
-          reply.arrayHeader(matches.length);
-          for (const match of matches) {
-            transaction.work.charge();
-            reply.text(typeNameOf(match));
-          }
-        }
+        writeMatches(reply, path, matches, {}, (match) => reply.text(typeNameOf(match, transaction.work)));
       },
     },
     {
       name: "json.resp",
-      arity: -2,
-      flags: ["readonly"],
-      keys: READ,
+      ...READ_AT_PATH,
       summary: "Returns each value at a path as nested RESP values.",
-      syntax: "key [path]",
       execute: (transaction, args, reply) => {
         const path = pathOf(transaction, args[2]);
         const matches = matchesAt(transaction, args[1]!, path);
-        if (matches === undefined) return reply.nullBulk();
-        sizeOfAll(matches);
-        if (!path.isLegacy) reply.arrayHeader(matches.length);
-        for (const match of matches) writeExpanded(reply, match, "RESP", undefined, transaction.work);
+        sizeOfAll(matches ?? []);
+        writeMatches(reply, path, matches, MATCHED, (match) =>
+          writeExpanded(reply, match, "RESP", undefined, transaction.work),
+        );
       },
     },
     {
       name: "json.objkeys",
-      arity: -2,
-      flags: ["readonly"],
-      keys: READ,
+      ...READ_AT_PATH,
       summary: "Returns the names of the members of each object at a path.",
-      syntax: "key [path]",
-      execute: inspecting({
-        kind: "object",
-        noKey: NO_KEY,
-        otherKind: NOT_AN_OBJECT,
-        write: (object, reply, { work }) => {
-          reply.arrayHeader(countChildren(object, work));
-          for (
-            let member = firstChild(object, work);
-            member !== undefined;
-            member = nextSibling(member, work)
-          ) {
-            // The reply grows with each repetition of a match. Its buffer needs up to twice its length.
-            work.hold(2 * (member.start - member.nameStart));
-            reply.bulk(contentOf(nameOf(member), work));
-          }
-        },
-      }),
+      execute: inspecting({ kind: "object", noKey: NO_KEY, otherKind: NOT_AN_OBJECT }, writeNames),
     },
     {
       name: "json.objlen",
-      arity: -2,
-      flags: ["readonly"],
-      keys: READ,
+      ...READ_AT_PATH,
       summary: "Returns the number of members of each object at a path.",
-      syntax: "key [path]",
-      execute: inspecting({
-        kind: "object",
-        noKey: NOT_AN_OBJECT,
-        otherKind: unexpectedKind("object"),
-        write: (object, reply, { work }) => reply.integer(countChildren(object, work)),
-      }),
+      execute: inspecting(
+        { kind: "object", noKey: NOT_AN_OBJECT, otherKind: unexpectedKind("object") },
+        writeLength,
+      ),
     },
   ]),
   JSON_DEBUG,
 ];
 
-/** Returns `undefined` if the key is missing. A legacy path yields its first match, and must have one. */
-function matchesAt(transaction: Transaction, key: Uint8Array, path: Path): Value[] | undefined {
-  const document = openDocument(transaction, key);
-  if (document === undefined) return undefined;
-  const matches = select(path, document.root, transaction.work);
-  return path.isLegacy ? [firstOf(matches)] : matches;
-}
-
-function firstOf(matches: readonly Value[]): Value {
-  if (matches.length === 0) throw new JsonError(NO_PATH);
-  return matches[0]!;
-}
-
 function textAt(root: Value, path: Path, isLegacy: boolean, work: Work): Uint8Array {
   const matches = select(path, root, work);
-  return isLegacy ? bytesOf(firstOf(matches)) : arrayOf(matches, work);
+  if (!isLegacy) return arrayOf(matches, work);
+  if (matches.length === 0) throw new CommandError(NO_PATH);
+  return bytesOf(matches[0]!);
 }
 
 function get(transaction: Transaction, args: Arguments, reply: Reply): void {
@@ -221,11 +164,7 @@ function get(transaction: Transaction, args: Arguments, reply: Reply): void {
       const matches = select(path, root, work);
       size = checkedReplySize(size + sizeOfAll(matches));
       reply.arrayHeader(matches.length);
-      for (const match of matches) {
-        // White space can multiply each match, so the limit must apply to their sum.
-        if (layout !== undefined) size = checkedReplySize(size + formattedSize(bytesOf(match), layout, work));
-        writeExpanded(reply, match, expansion, layout, work);
-      }
+      for (const match of matches) writeExpanded(reply, match, expansion, layout, work);
     }
   } else if (paths.length === 1)
     writeText(reply, textAt(root, paths[0]!, paths[0]!.isLegacy, work), layout, work);
@@ -279,8 +218,7 @@ function* getMany(transaction: Transaction, args: Arguments, path: Path, reply: 
 
 function textOfKey(transaction: Transaction, key: Uint8Array, path: Path): Uint8Array | undefined {
   try {
-    const root = openDocument(transaction, key)?.root;
-    const matches = root && select(path, root, transaction.work);
+    const matches = matchesAt(transaction, key, path);
     if (matches === undefined) return undefined;
     return path.isLegacy ? matches[0] && bytesOf(matches[0]) : arrayOf(matches, transaction.work);
   } catch (error) {
@@ -292,7 +230,8 @@ function textOfKey(transaction: Transaction, key: Uint8Array, path: Path): Uint8
   }
 }
 
-function typeNameOf(value: Value): string {
+function typeNameOf(value: Value, work: Work): string {
+  work.charge();
   const kind = kindOf(value);
-  return kind === "number" && typeof parseNumber(latin1Of(value)) === "bigint" ? "integer" : kind;
+  return kind === "number" && typeof numberOf(value) === "bigint" ? "integer" : kind;
 }

@@ -1,7 +1,7 @@
 /** The forms in which commands reply with JSON values: as text, or as nested RESP values. */
 import { isInt64 } from "../../data/integer.ts";
 import { formatJson, type Layout } from "../../data/json/format.ts";
-import { type JsonNumber, parseNumber } from "../../data/json/number.ts";
+import { type JsonNumber, numberOf } from "../../data/json/number.ts";
 import {
   bytesOf,
   CLOSE_ARRAY,
@@ -67,6 +67,19 @@ export function writeText(reply: Reply, text: Uint8Array, layout: Layout | undef
   reply.bulk(layout === undefined ? text : formatJson(text, layout, work));
 }
 
+export function writeLength(container: Value, reply: Reply, work: Work): void {
+  reply.integer(countChildren(container, work));
+}
+
+export function writeNames(object: Value, reply: Reply, work: Work): void {
+  reply.arrayHeader(countChildren(object, work));
+  for (let member = firstChild(object, work); member !== undefined; member = nextSibling(member, work)) {
+    // The reply grows with each repetition of a match. Its buffer needs up to twice its length.
+    work.hold(2 * (member.start - member.nameStart));
+    reply.bulk(contentOf(nameOf(member), work));
+  }
+}
+
 /** An integer beyond 63 bits becomes a double. */
 export function writeNumber(reply: Reply, value: JsonNumber): void {
   if (typeof value === "bigint" && isInt64(value)) reply.integer(value);
@@ -84,7 +97,7 @@ export function writeExpanded(
   const kind = kindOf(value);
   work.charge();
   if (kind === "null") reply.nullBulk();
-  else if (kind === "number") writeNumber(reply, parseNumber(latin1Of(value)));
+  else if (kind === "number") writeNumber(reply, numberOf(value));
   else if (kind === "boolean" && form === "RESP") reply.simple(latin1Of(value));
   else if (kind === "boolean") reply.boolean(isTrue(value));
   else if (form === "EXPAND1") writeText(reply, bytesOf(value), layout, work);

@@ -1,31 +1,32 @@
 /** The commands for the numbers, booleans and strings in JSON documents. */
 import { normalizeJson } from "../../data/json/normalize.ts";
-import { calculate, formatNumber, type Operation, parseNumber } from "../../data/json/number.ts";
+import { calculate, formatNumber, numberOf, type Operation } from "../../data/json/number.ts";
 import { replacing } from "../../data/json/splices.ts";
-import { contentOf, isTrue, kindOf, latin1Of, rootOf } from "../../data/json/text.ts";
+import { contentOf, isTrue, kindOf, rootOf } from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { bytesOfName, utf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import type { CommandRow, Execute } from "../command.ts";
 import { CommandError } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import type { CollectionRow } from "./collection-parts.ts";
 import {
+  ADD,
   editMatches,
   inspecting,
   jsonCommands,
   NO_KEY,
   NO_PATH,
   pathOf,
-  READ,
-  READ_AND_UPDATE,
-  UPDATE,
+  READ_AT_PATH,
   unexpectedKind,
   useOfPath,
   writeResults,
 } from "./json-parts.ts";
 import { writeNumber } from "./json-replies.ts";
 
+const READ_AND_UPDATE = { flags: ["write"], keys: [keyAt(1, "RW", "access", "update")] } as const;
 const TRUE = utf8("true");
 const FALSE = utf8("false");
 /** The grammar is that of Redis. */
@@ -38,8 +39,7 @@ export const JSON_SCALAR_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.toggle",
     arity: 3,
-    flags: ["write"],
-    keys: READ_AND_UPDATE,
+    ...READ_AND_UPDATE,
     summary: "Negates each boolean at a path, and returns the results.",
     syntax: "key path",
     execute: (transaction, args, reply) => {
@@ -56,8 +56,7 @@ export const JSON_SCALAR_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.strappend",
     arity: -3,
-    flags: ["write", "denyoom"],
-    keys: UPDATE,
+    ...ADD,
     keyUse: (args) => (args.length > 3 ? useOfPath(args) : "write"),
     summary: "Appends a JSON string to each string at a path, and returns the new lengths.",
     syntax: "key [path] value",
@@ -65,18 +64,12 @@ export const JSON_SCALAR_COMMANDS: readonly CommandRow[] = jsonCommands([
   },
   {
     name: "json.strlen",
-    arity: -2,
-    flags: ["readonly"],
-    keys: READ,
+    ...READ_AT_PATH,
     summary: "Returns the length in bytes of each string at a path.",
-    syntax: "key [path]",
-    execute: inspecting({
-      kind: "string",
-      noKey: NO_KEY,
-      noMatch: NO_PATH,
-      otherKind: unexpectedKind("string"),
-      write: (string, reply, { work }) => reply.integer(contentOf(string, work).length),
-    }),
+    execute: inspecting(
+      { kind: "string", noKey: NO_KEY, noMatch: NO_PATH, otherKind: unexpectedKind("string") },
+      (string, reply, work) => reply.integer(contentOf(string, work).length),
+    ),
   },
 ]);
 
@@ -89,10 +82,10 @@ function arithmetic(
     const path = pathOf(transaction, args[2]);
     const argument = rootOf(normalizeJson(args[3]!, transaction.work));
     if (kindOf(argument) !== "number") throw new CommandError("bad input number");
-    const operand = parseNumber(latin1Of(argument));
+    const operand = numberOf(argument);
     const results = editMatches(transaction, args[1]!, path, "number", name, (value) => {
       const isElement = value.depth > 0 && value.nameStart === value.start;
-      const result = calculate(operation, parseNumber(latin1Of(value)), operand, isElement);
+      const result = calculate(operation, numberOf(value), operand, isElement);
       return { splices: [replacing(value.start, value.end, bytesOfName(formatNumber(result)))], result };
     });
     // In RESP3, even a legacy path gets an array.
@@ -105,8 +98,7 @@ function arithmetic(
   return {
     name,
     arity: 4,
-    flags: ["write"],
-    keys: READ_AND_UPDATE,
+    ...READ_AND_UPDATE,
     summary,
     syntax: "key path number:double",
     execute,

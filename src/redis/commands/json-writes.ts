@@ -2,29 +2,31 @@
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { editDocument, openDocument, writeDocument } from "../../data/json/document.ts";
 import {
-  addMember,
+  assign,
   checkDepth,
+  counterparts,
   deleteWithin,
   editEach,
   merge,
   outermost,
-  replaceAll,
+  type Places,
+  placeOfMember,
 } from "../../data/json/edits.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
 import type { Path } from "../../data/json/path.ts";
 import { select } from "../../data/json/select.ts";
-import { checkedSize, growthOf, replacing, spliced } from "../../data/json/splices.ts";
+import { checkedSize, growthOf, removing, replacing, spliced } from "../../data/json/splices.ts";
 import { depthOf, isContainer, kindOf, latin1Of, rootOf, type Value } from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
-import { HELD_ITEM_BYTES, type Work } from "../../data/work-meter.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { CommandRow } from "../command.ts";
 import { CommandError, notSupported, SYNTAX_ERROR, wrongArity } from "../errors.ts";
-import { keyAt, keysFrom } from "../key-specs.ts";
+import { keysFrom } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import type { CollectionRow } from "./collection-parts.ts";
-import { existingDocument, hasFilter, jsonCommands, pathOf, UPDATE, useOfPath } from "./json-parts.ts";
+import { ADD, existingDocument, hasFilter, jsonCommands, pathOf, REMOVE } from "./json-parts.ts";
 
 type Condition = "NX" | "XX" | undefined;
 
@@ -37,15 +39,12 @@ interface Assignment {
 
 const NOT_AT_ROOT = "ERR new objects must be created at the root";
 const TOO_DEEP = "If the document would get more than 128 levels, the command fails. Redis skips the value.";
-const NO_BYTES = new Uint8Array(0);
 const ZERO = utf8("0");
 
 const DELETE: CollectionRow = {
   name: "json.del",
   arity: -2,
-  flags: ["write"],
-  keys: [keyAt(1, "RW", "delete")],
-  keyUse: useOfPath,
+  ...REMOVE,
   summary:
     "Deletes the values at a path, and returns their number. A document that becomes empty is deleted.",
   syntax: "key [path]",
@@ -57,9 +56,7 @@ export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.set",
     arity: -4,
-    flags: ["write", "denyoom"],
-    keys: UPDATE,
-    keyUse: useOfPath,
+    ...ADD,
     summary: "Sets the values at a path, or creates a JSON document.",
     differences: ["The options `FPHA` and `FORMAT BSON` are refused.", TOO_DEEP],
     syntax: "key path value [NX | XX]",
@@ -79,9 +76,7 @@ export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.merge",
     arity: -4,
-    flags: ["write", "denyoom"],
-    keys: UPDATE,
-    keyUse: useOfPath,
+    ...ADD,
     summary: "Applies a JSON merge patch to the values at a path, or creates a JSON document.",
     differences: [
       "The option `FORMAT BSON` is refused.",
@@ -96,9 +91,8 @@ export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
   {
     name: "json.clear",
     arity: -2,
+    ...ADD,
     flags: ["write"],
-    keys: UPDATE,
-    keyUse: useOfPath,
     summary: "Empties the arrays and objects at a path, and sets the numbers there to 0.",
     differences: ["A match within a cleared value is skipped. Redis fails at such a match."],
     syntax: "key [path]",
@@ -117,7 +111,7 @@ function set(transaction: Transaction, args: Arguments, reply: Reply): void {
   if (path.segments.length === 0) {
     if (isSet) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.set");
   } else if (document !== undefined) {
-    const splices = setAt(document.root, path, text, condition, work);
+    const splices = assign(placesOf(document.root, path, condition, work), text, work);
     editDocument(transaction, key, document, splices, "json.set");
     isSet = splices.length > 0;
   } else if (isSet) throw new CommandError(NOT_AT_ROOT);
@@ -141,10 +135,9 @@ function parseOptions(args: Arguments, name: "json.set" | "json.merge"): Conditi
   return condition;
 }
 
-function setAt(root: Value, path: Path, text: Uint8Array, condition: Condition, work: Work): Splice[] {
-  const matches = condition === "NX" ? [] : select(path, root, work);
-  if (matches.length > 0) return replaceAll(matches, text, work);
-  return condition === "XX" ? [] : addMember(root, path, text, work);
+function placesOf(root: Value, path: Path, condition: Condition, work: Work): Places {
+  const values = condition === "NX" ? [] : select(path, root, work);
+  return values.length > 0 || condition === "XX" ? { values } : placeOfMember(root, path, work);
 }
 
 /** Computes all edits before the first write, so that an error changes nothing. */
@@ -167,14 +160,15 @@ function setMany(transaction: Transaction, args: Arguments, reply: Reply): void 
     let splices: Splice[] | undefined;
     if (path.segments.length > 0) {
       if (stored === undefined) throw new CommandError(NOT_AT_ROOT);
-      splices =
-        earlier === undefined
-          ? setAt(stored, path, text, undefined, work)
-          : setAgain(stored, root!, path, text, work);
+      // As in Redis, a path selects its places in the document from before the command. Those that an
+      // earlier assignment has removed are skipped.
+      const places = placesOf(stored, path, undefined, work);
+      const values = earlier && counterparts(stored, root, outermost(places.values, work).reverse(), work);
+      splices = assign(values === undefined ? places : { ...places, values }, text, work);
       checkedSize(root!.end + growthOf(splices));
     }
     assignments.push({ key, text, splices });
-    work.hold(text.length + (splices?.length ?? 0) * HELD_ITEM_BYTES);
+    work.hold(text.length);
     if (lastUses.get(name) === i) continue;
     edited.set(name, splices === undefined ? text : spliced(root!, splices, work));
     work.hold(edited.get(name)!.length - (earlier?.length ?? 0));
@@ -185,15 +179,6 @@ function setMany(transaction: Transaction, args: Arguments, reply: Reply): void 
     else editDocument(transaction, key, document!, splices, "json.mset");
   }
   reply.simple("OK");
-}
-
-/**
- * Sets a path of a key that JSON.MSET has already named. As in Redis, the document from before the command
- * decides whether the path replaces values or adds one. If that is no longer possible, nothing happens.
- */
-function setAgain(stored: Value, edited: Value, path: Path, text: Uint8Array, work: Work): Splice[] {
-  if (select(path, stored, work).length > 0) return setAt(edited, path, text, "XX", work);
-  return addMember(stored, path, text, work).length > 0 ? addMember(edited, path, text, work) : [];
 }
 
 function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): void {
@@ -215,9 +200,9 @@ function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): vo
     checkDepth(target.depth + depth);
     return { splices: merge(target, rootOf(patch), work), result: undefined };
   });
-  if (matches.length === 0) splices = addMember(document.root, path, patch, work);
+  if (matches.length === 0) splices = assign(placeOfMember(document.root, path, work), patch, work);
   // A patch that changes nothing still counts as a write.
-  else if (splices.length === 0) splices = [replacing(0, 0, NO_BYTES)];
+  else if (splices.length === 0) splices = [removing(0, 0)];
   editDocument(transaction, key, document, splices, "json.merge");
   if (splices.length > 0) reply.simple("OK");
   else reply.nullBulk();
@@ -246,7 +231,7 @@ function clear(transaction: Transaction, args: Arguments, reply: Reply): void {
   for (const value of outermost(select(path, document.root, transaction.work), transaction.work)) {
     const { start, end } = value;
     transaction.work.charge();
-    if (isContainer(value) && end - start > 2) splices.push(replacing(start + 1, end - 1, NO_BYTES));
+    if (isContainer(value) && end - start > 2) splices.push(removing(start + 1, end - 1));
     else if (kindOf(value) === "number" && Number(latin1Of(value)) !== 0)
       splices.push(replacing(start, end, ZERO));
   }

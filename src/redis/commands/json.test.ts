@@ -13,6 +13,7 @@ import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { DOCUMENT_BYTES_MAX } from "../../data/json/text.ts";
 import { LogStore } from "../../replica/log/log-store.ts";
+import { WriteTransaction } from "../../replica/write/write-transaction.ts";
 
 const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 4 }))[0]!;
 const client = await RespClient.connect(port);
@@ -128,6 +129,12 @@ describe("a command beyond a limit changes nothing", () => {
     expect(await client.call("JSON.MGET", "a", "b", ".")).toBe(`*2\r\n${bulk(DOCUMENT)}\r\n$-1`);
   });
 
+  test("edits of very many values end at the limit of memory", async () => {
+    await client.call("JSON.SET", "a", "$", `[[${Array(1000).fill(1)}]]`);
+    const path = `$[${Array(600).fill(0)}][*]`;
+    expect(await client.call("JSON.SET", "a", path, "2")).toContain("a command may hold at most");
+  });
+
   test("a document may reach both limits exactly", async () => {
     const replies = await client.pipeline([
       ["JSON.SET", "a", "$", "[[]]"],
@@ -168,6 +175,34 @@ test("JSON.MSET and JSON.MGET span groups, and may name a key several times", as
     ["*5", ...[...texts, texts[0]!].map(bulk)].join("\r\n"),
   );
 });
+
+test("JSON.MSET selects the values of every path before its first assignment", async () => {
+  const replies = await client.pipeline([
+    ["JSON.SET", "a", "$", '[{"state":0,"at":0},{"state":1,"at":0}]'],
+    ["JSON.SET", "b", "$", "[{},{}]"],
+    ["JSON.MSET", "a", "$[?@.state==0].state", "1", "a", "$[?@.state==0].at", "7"],
+    ["JSON.MSET", "b", "$", "[{},{},{}]", "b", "$[-1].n", "1", "b", "$[:-1]", "2"],
+    ["JSON.MGET", "a", "b", "."],
+  ]);
+  const texts = ['[{"state":1,"at":7},{"state":1,"at":0}]', '[2,{"n":1},{}]'];
+  expect(replies.at(-1)).toBe(["*2", ...texts.map(bulk)].join("\r\n"));
+});
+
+test("JSON.DEL removes long numeric names in descending order, as Redis does", async () => {
+  const [low, high] = ['"1234567890123456780"', '"1234567890123456781"'];
+  await client.call("JSON.SET", "k", "$", `{${low}:0,${high}:0,"a":1,"b":2}`);
+  await client.call("JSON.DEL", "k", "$[?@==0]");
+  expect(await client.call("JSON.GET", "k")).toBe(bulk('{"a":1,"b":2}'));
+});
+
+test("no splice of an edit exceeds the limit of a value, which a restore checks for each", async () => {
+  const half = stringOf(DOCUMENT_BYTES_MAX >> 1);
+  await client.call("JSON.SET", "k", "$", `{"a":${half},"b":${stringOf(1_000_000)},"c":1}`);
+  using log = spyOn(WriteTransaction.prototype, "editMetadata");
+  expect(await client.call("JSON.MERGE", "k", "$", `{"a":1,"c":${half}}`)).toBe("+OK");
+  expect(log.mock.calls[0]![1].map(({ length, value }) => Math.sign(value.length - length))).toEqual([-1, 1]);
+  expect(await client.call("JSON.STRLEN", "k", "$.*")).toBe(`*3\r\n$-1\r\n:999998\r\n:${half.length - 2}`);
+}, 30_000);
 
 test("a script edits documents of several groups, and continues after an error", async () => {
   const script = `redis.call('json.set', KEYS[1], '$', '{"l":[1]}')
