@@ -5,6 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { rounds } from "../../test/support/rounds.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { SimStore } from "./sim-store.ts";
 import { SIM_DEFAULTS, simulate, WORKLOADS, type Workload } from "./sim-workloads.ts";
@@ -66,7 +67,7 @@ test("expired tables are dropped without a merge", () => {
 });
 
 test("with any limits and any number and speed of workers, plans are valid and compactions end", () => {
-  const runs = Number(process.env.RUNS ?? 20);
+  const runs = rounds(8, 20);
   for (let run = 0; run < runs; run++) {
     const random = seededRandom(SEED + run);
     const of = <T>(values: readonly T[]): T => values[random.below(values.length)]!;

@@ -12,7 +12,7 @@ const seed = testSeed("scale");
 
 async function run(load: LoadName, options: Partial<ModelOptions> = {}) {
   using model = await Model.start({ prices: PRICES, networkMs: 0.1, nodes: 3, seed, ...options });
-  return await measure(model, { load, clientsPerNode: 48, warmUpMs: 40, durationMs: 60 });
+  return await measure(model, { load, clientsPerNode: 48, warmUpMs: 25, durationMs: 30 });
 }
 
 test("a run repeats exactly, and counts every event but reads for a script across groups", async () => {

@@ -44,11 +44,16 @@ describe.skipIf(CHROMIUM === null)("activity", () => {
 
   test("the charts show the requests from before the page was opened", async () => {
     const client = await cluster().connect();
-    await eventually("the history has a step with many reads", 30_000, async () => {
-      await Promise.all(Array.from({ length: 100 }, (_, n) => client.get(`key:${n}`)));
-      const { steps } = (await (await fetch(url("v1/history"))).json()) as ClusterHistory;
-      return steps.length > 1 && steps.at(-1)!.reads >= 100;
-    });
+    await eventually(
+      "the history has a step with many reads",
+      30_000,
+      async () => {
+        await Promise.all(Array.from({ length: 100 }, (_, n) => client.get(`key:${n}`)));
+        const { steps } = (await (await fetch(url("v1/history"))).json()) as ClusterHistory;
+        return steps.length > 1 && steps.at(-1)!.reads >= 100;
+      },
+      200,
+    );
     // Steps count back from the time of each request, so the page may get the same reads spread over several
     // of them.
     await visit(url(), (page) =>

@@ -22,7 +22,7 @@ import { eventually } from "../support/eventually.ts";
 
 const WAIT_MS = 25_000;
 /** The interval of checks that start a process. */
-const POLL_MS = 250;
+const POLL_MS = 750;
 const TEST_MS = 180_000;
 const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
 const CREATE_BACKUP_USER = /flotilla user set backup .*/.exec(documented("user set backup", "backup.md"))![0];
@@ -171,7 +171,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     cpSync(await certificates(network, "certs client joiner"), tls, { recursive: true });
     const pods = await Promise.all([0, 1, 2].map((ordinal) => startPod(network, ordinal)));
     const passes = (pod: Pod, name: Parameters<typeof probe>[1]) =>
-      eventually(`${name} of ${pod.host}`, WAIT_MS, async () => (await probe(pod, name)) === 200);
+      eventually(`${name} of ${pod.host}`, WAIT_MS, async () => (await probe(pod, name)) === 200, 200);
     const routeTo = (targets: readonly Pod[]) =>
       route(
         network,
@@ -204,7 +204,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await outside.run(`flotilla mput ${PAIRS}`);
     const put =
       'curl -fsS --cacert "$FLOTILLA_TLS_CA" -u admin:secret -X PUT -d 1 https://127.0.0.1:8001/v1/keys/http';
-    const http = outside.start(["sh", "-ec", `while :; do ${put}; printf .; done`]);
+    const http = outside.start(["sh", "-ec", `while :; do ${put}; printf .; sleep 0.2; done`]);
     createUserCertificate(tls, "admin");
     const counters = [inside, outside].map((client) => client.start(helper("counters.ts", tls)));
     await advance([http, ...counters]);

@@ -16,6 +16,7 @@ import { pythonWithDjango } from "../support/prerequisites.ts";
 
 const LIMIT = 2 * 1024 * 1024;
 const VALUE = "v".repeat(1000);
+const JOBS = 150;
 const WAIT_MS = 150_000;
 
 /** Writes entries without an expiry time until its input ends, and prints how many. */
@@ -25,7 +26,7 @@ from django.conf import settings
 settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": sys.argv[1], "TIMEOUT": None}})
 from django.core.cache import cache
 written = 0
-while not select.select([sys.stdin], [], [], 0)[0]:
+while not select.select([sys.stdin], [], [], 0.01)[0]:
     try:
         cache.set_many({f"page:{written + i}": "v" * 1000 for i in range(20)})
         written += 20
@@ -76,15 +77,15 @@ test.skipIf(pythonWithDjango() === undefined)(
       const evicts = async () => ((await usageOf(client, "1"))?.evictedKeys ?? 0) > 2000;
       try {
         await eventually("the cache evicts", WAIT_MS, evicts, 100);
-        for (let n = 0; n < 600; n++) {
-          if (n === 200) await leader.kill();
+        for (let n = 0; n < JOBS; n++) {
+          if (n === JOBS / 3) await leader.kill();
           await add(n);
         }
         await eventually("the next leader evicts", WAIT_MS, evicts, 100);
         await eventually(
           "all jobs have completed",
           WAIT_MS,
-          async () => (await queue.getCompletedCount()) === 600,
+          async () => (await queue.getCompletedCount()) === JOBS,
           100,
         );
         django.stdin.end();

@@ -4,7 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CLI, cli } from "../support/cli.ts";
-import { withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 
 test("a command that prints nothing does not change the file that its output is appended to", async () => {
@@ -65,18 +65,23 @@ test("put, get and status, with a majority and without", async () => {
     expect(broken.code).toBe(1);
     // The leader steps down only after an election timeout without followers. The last node also takes longer
     // to declare the others dead, since its own connection may be the broken one.
-    await eventually("status says that nothing is available", 15_000, async () => {
-      const { code, output } = await cli(at, "status", "--json");
-      const { nodes, available } = JSON.parse(output);
-      return (
-        code === 1 &&
-        available === 0 &&
-        nodes
-          .map((node: { state: string }) => node.state)
-          .sort()
-          .join() === "alive,dead,dead"
-      );
-    });
+    await eventually(
+      "status says that nothing is available",
+      15_000,
+      async () => {
+        const { code, output } = await cli(at, "status", "--json");
+        const { nodes, available } = JSON.parse(output);
+        return (
+          code === 1 &&
+          available === 0 &&
+          nodes
+            .map((node: { state: string }) => node.state)
+            .sort()
+            .join() === "alive,dead,dead"
+        );
+      },
+      500,
+    );
     const refused = await cli(at, "put", "k", "w", "--timeout", "1000");
     expect(refused.code).toBe(1);
     expect(refused.errors).toMatch(
@@ -91,7 +96,7 @@ test("put, get and status, with a majority and without", async () => {
 }, 60_000);
 
 test("commands on members, leaders and logs", async () => {
-  await withCluster({ shards: 2 }, async (cluster) => {
+  await withCluster({ shards: 2, flags: PATIENT_FLAGS }, async (cluster) => {
     const at = cluster.addresses();
     const members = JSON.parse((await cli(at, "members", "--json")).output);
     expect(members).toMatchObject({ groups: 3, changing: 0 });
@@ -114,16 +119,26 @@ test("commands on members, leaders and logs", async () => {
     expect(refused).toMatchObject({ code: 1 });
     expect(refused.errors).toContain("there is no node n4");
     await cluster.joiner("n4").start();
-    await eventually("n4 is a node", 10_000, async () => {
-      const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
-      return rows.some(({ node }: { node: string }) => node === "n4");
-    });
+    await eventually(
+      "n4 is a node",
+      10_000,
+      async () => {
+        const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
+        return rows.some(({ node }: { node: string }) => node === "n4");
+      },
+      500,
+    );
     expect((await cli(at, "replace", "n3", "n4")).code).toBe(0);
-    await eventually("n4 has replaced n3", 20_000, async () => {
-      const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
-      const has = (node: string) => rows.find((row: { node: string }) => row.node === node);
-      return has("n3") === undefined && has("n4").votes >= 2;
-    });
+    await eventually(
+      "n4 has replaced n3",
+      20_000,
+      async () => {
+        const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
+        const has = (node: string) => rows.find((row: { node: string }) => row.node === node);
+        return has("n3") === undefined && has("n4").votes >= 2;
+      },
+      500,
+    );
     expect((await cli(at, "drain", "n4")).code).toBe(0);
     expect((await cli(at, "drain", "n4", "--undo")).code).toBe(0);
   });

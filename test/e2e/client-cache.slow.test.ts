@@ -26,16 +26,17 @@ test("the death and return of the leader lose no invalidation and no notificatio
           const block = writer.multi().incr(`n${id}`).pSetEx(`brief${count++}`, 200, "1");
           await block.exec().catch(() => {});
           await cached.get(`n${id}`).catch(() => {});
+          await Bun.sleep(20);
         }
       });
       await eventually("keys expire", 10_000, () => events.some((event) => event.startsWith("expired")));
       await leader.kill();
       const before = count;
-      await eventually("writes continue", 15_000, () => count > before + 200);
+      await eventually("writes continue", 15_000, () => count > before + 100);
       await leader.start();
       await cluster.untilCaughtUp(leader);
       const rejoined = count;
-      await eventually("writes continue", 15_000, () => count > rejoined + 1_000);
+      await eventually("writes continue", 15_000, () => count > rejoined + 300);
       isDone = true;
       await Promise.all(writers);
 

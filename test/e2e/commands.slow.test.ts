@@ -167,20 +167,30 @@ test("ping, topology and status", async () => {
   expect(topology.shards).toHaveLength(SHARDS);
   for (const { replicas } of topology.shards) expect(replicas.map(String)).toEqual(["n1", "n2", "n3"]);
   // Nodes that started first saw the last one as dead until it started.
-  const status = await eventually("all nodes are alive", 5000, async () => {
-    const seen = await cluster().untilServing();
-    return seen.nodes.every(({ state, status: own }) => state === "alive" && own !== null) && seen;
-  });
+  const status = await eventually(
+    "all nodes are alive",
+    5000,
+    async () => {
+      const seen = await cluster().untilServing();
+      return seen.nodes.every(({ state, status: own }) => state === "alive" && own !== null) && seen;
+    },
+    200,
+  );
   expect(status.shards.filter(({ shard }) => shard >= 0)).toHaveLength(SHARDS);
   expect(status.available).toBe(1);
   const own = await client.status({ scope: "node", address: cluster().nodes[1]!.address });
   expect(own.id as string).toBe("n2");
   expect(own.memory.residentBytes).toBeGreaterThan(10 * 1024 * 1024);
   // Leaderships move to a node that started late one after another.
-  await eventually("every node leads something", 10_000, async () => {
-    const { shards } = await cluster().untilServing();
-    return new Set(shards.map(({ leader }) => leader)).size === 3;
-  });
+  await eventually(
+    "every node leads something",
+    10_000,
+    async () => {
+      const { shards } = await cluster().untilServing();
+      return new Set(shards.map(({ leader }) => leader)).size === 3;
+    },
+    200,
+  );
 });
 
 test("explain shows where the leader's engine finds a key", async () => {

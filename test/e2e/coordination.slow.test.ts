@@ -64,6 +64,7 @@ class Teller {
       await Promise.allSettled([
         random.below(4) === 0 ? store.delete(key) : store.put(key, `${this.acknowledged}`, { ttlMs }),
       ]);
+      await Bun.sleep(random.below(40));
     }
   }
 

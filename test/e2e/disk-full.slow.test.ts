@@ -52,16 +52,21 @@ test.skipIf(!canMount())(
   async () => {
     await withCluster({ shards: SHARDS, diskBytes: { n1: DISK_BYTES } }, async (cluster) => {
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
-      const workload = startWorkload(clients, { seed: SEED });
+      const workload = startWorkload(clients, { seed: SEED, pauseMsMax: 30 });
       const client = await cluster.connect();
       const full = cluster.node("n1");
       const ballast = ballastOf(full);
       ballast.fill();
       await writeUntil("n1 has a full disk", client, () => isReadOnly(cluster, full));
-      await eventually("n1 leads nothing", NOTICED_MS_MAX, async () => {
-        const { shards } = await cluster.status();
-        return shards.every(({ leader }) => leader !== null && leader !== full.id);
-      });
+      await eventually(
+        "n1 leads nothing",
+        NOTICED_MS_MAX,
+        async () => {
+          const { shards } = await cluster.status();
+          return shards.every(({ leader }) => leader !== null && leader !== full.id);
+        },
+        200,
+      );
       const since = performance.now();
       await Promise.all(keyOfEachShard(SHARDS, "meanwhile").map((key) => client.put(key, "written")));
       console.log(`a write in every shard beside a full node: ${(performance.now() - since).toFixed(0)} ms`);
@@ -72,12 +77,18 @@ test.skipIf(!canMount())(
         "n1 accepts writes again",
         NOTICED_MS_MAX,
         async () => !(await isReadOnly(cluster, full)),
+        200,
       );
       await cluster.untilCaughtUp(full);
-      await eventually("n1 leads again", NOTICED_MS_MAX, async () => {
-        const { shards } = await cluster.status();
-        return shards.some(({ leader }) => leader === full.id);
-      });
+      await eventually(
+        "n1 leads again",
+        NOTICED_MS_MAX,
+        async () => {
+          const { shards } = await cluster.status();
+          return shards.some(({ leader }) => leader === full.id);
+        },
+        200,
+      );
       await judge(workload, client);
     });
   },
@@ -90,7 +101,7 @@ test.skipIf(!canMount())(
     const diskBytes = { n1: DISK_BYTES, n2: DISK_BYTES, n3: DISK_BYTES };
     await withCluster({ shards: SHARDS, diskBytes }, async (cluster) => {
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
-      const workload = startWorkload(clients, { seed: SEED + 1 });
+      const workload = startWorkload(clients, { seed: SEED + 1, pauseMsMax: 30 });
       const client = await cluster.connect({ requestTimeoutMs: 2000 });
       const [kept] = keyOfEachShard(SHARDS, "kept") as [string];
       await client.put(kept, "here");

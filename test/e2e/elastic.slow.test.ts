@@ -28,18 +28,20 @@ const FLAGS = ["--redirect", "moved", "--move-mib-per-second", "1"] as const;
  */
 const BALLAST_KEYS = 16;
 const BALLAST = new Uint8Array(16_384);
+/** The mean pause of a client between two operations, so that the clients do not take all CPU time. */
+const PAUSE_MS = 30;
 const CHANGE_MS_MAX = 60_000;
 type Newcomers = [NodeProcess, NodeProcess, NodeProcess, NodeProcess];
 
 /** `redis-cli` has no option for this timeout. */
 const COMMAND_MS_MAX = 10_000;
 /** How often each client must go through all its keys before it counts as working. */
-const ROUNDS = 3;
+const ROUNDS = 2;
 
 test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: every client goes on", async () => {
   await withCluster({ nodes: 1, shards: SHARDS, flags: FLAGS }, async (cluster) => {
     const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
-    const workload = startWorkload(clients, { seed: SEED });
+    const workload = startWorkload(clients, { seed: SEED, pauseMsMax: 2 * PAUSE_MS });
     const operator = await cluster.connect();
     const [n2, n3, n4, n5] = ["n2", "n3", "n4", "n5"].map((id) => cluster.joiner(id, ...FLAGS)) as Newcomers;
     // The client knows all future nodes: after it has lost all connections, it starts with these again.
@@ -53,10 +55,15 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     const ballast = Array.from({ length: BALLAST_KEYS }, (_, i) => keyOfEachShard(SHARDS, `ballast${i}-`));
     await Promise.all(ballast.flat().map((key) => operator.put(key, BALLAST)));
     // Placement paces moves by the sizes that gossip reports.
-    await eventually("gossip reports the size of the data", CHANGE_MS_MAX, async () => {
-      const { load } = (await cluster.status()).nodes[0]!;
-      return load !== null && load.dataBytes >= SHARDS * BALLAST_KEYS * BALLAST.length;
-    });
+    await eventually(
+      "gossip reports the size of the data",
+      CHANGE_MS_MAX,
+      async () => {
+        const { load } = (await cluster.status()).nodes[0]!;
+        return load !== null && load.dataBytes >= SHARDS * BALLAST_KEYS * BALLAST.length;
+      },
+      200,
+    );
     const untilAllWork = async (when: string): Promise<void> => {
       const goals = counters.map(({ rounds }) => rounds + ROUNDS);
       const acknowledged = workload.acknowledged + ROUNDS * SHARDS;
@@ -123,12 +130,17 @@ async function inTheMiddle(
   choose: (status: ClusterStatus) => string | undefined,
 ): Promise<string> {
   const before = votesOf(await cluster.status(), newcomers);
-  const victim = await eventually(`shards are moving to ${newcomers}`, CHANGE_MS_MAX, async () => {
-    const status = await cluster.status();
-    const isMoving = status.moves.some(({ joining }) => joining.some((node) => newcomers.includes(node)));
-    const isMiddle = isMoving && status.outlook.toCome > 0;
-    return isMiddle && votesOf(status, newcomers) > before ? choose(status) : undefined;
-  });
+  const victim = await eventually(
+    `shards are moving to ${newcomers}`,
+    CHANGE_MS_MAX,
+    async () => {
+      const status = await cluster.status();
+      const isMoving = status.moves.some(({ joining }) => joining.some((node) => newcomers.includes(node)));
+      const isMiddle = isMoving && status.outlook.toCome > 0;
+      return isMiddle && votesOf(status, newcomers) > before ? choose(status) : undefined;
+    },
+    50,
+  );
   await cluster.node(victim).kill("SIGKILL");
   const { underWay, toCome } = await operator.rebalance({ dryRun: true });
   const left = [...underWay, ...toCome].filter(({ add }) => add !== null && newcomers.includes(add));
@@ -152,18 +164,23 @@ function leaderOfSystem({ nodes }: ClusterStatus): string | undefined {
 
 /** Waits until every shard has the right number of replicas on `nodes`, and none elsewhere. */
 async function untilOn(cluster: TestCluster, nodes: readonly string[]): Promise<void> {
-  await eventually(`the shards are on ${nodes}`, CHANGE_MS_MAX, async () => {
-    const status = await cluster.status();
-    const led = status.nodes.flatMap((node) => node.status?.shards ?? []).filter(isLedShard);
-    const fits = led.every(
-      ({ voters, learners, outgoing }) =>
-        voters.length === REPLICAS &&
-        voters.every((id) => nodes.includes(id)) &&
-        learners.length + outgoing.length === 0,
-    );
-    const holds = (id: string): boolean => led.some(({ voters }) => voters.includes(id as never));
-    return fits && led.length === SHARDS && status.moves.length === 0 && nodes.every(holds);
-  });
+  await eventually(
+    `the shards are on ${nodes}`,
+    CHANGE_MS_MAX,
+    async () => {
+      const status = await cluster.status();
+      const led = status.nodes.flatMap((node) => node.status?.shards ?? []).filter(isLedShard);
+      const fits = led.every(
+        ({ voters, learners, outgoing }) =>
+          voters.length === REPLICAS &&
+          voters.every((id) => nodes.includes(id)) &&
+          learners.length + outgoing.length === 0,
+      );
+      const holds = (id: string): boolean => led.some(({ voters }) => voters.includes(id as never));
+      return fits && led.length === SHARDS && status.moves.length === 0 && nodes.every(holds);
+    },
+    200,
+  );
 }
 
 /** The commands of a Redis client that a counter needs. */
@@ -243,6 +260,7 @@ class Counter {
         expect(await this.#answer(`SET ${key}`, () => this.#client.set(key, String(number)))).toBe("OK");
         this.#acknowledged.set(key, number);
         await this.#check(key);
+        await Bun.sleep(PAUSE_MS);
       }
     }
   }
@@ -255,14 +273,19 @@ class Counter {
   /** Behaves like an application during failovers: it retries after errors that allow it. */
   async #answer(what: string, ask: () => Promise<string | null>): Promise<string | null> {
     this.#waitsFor = what;
-    const { answer } = await eventually(`an answer to ${what}`, CHANGE_MS_MAX, async () => {
-      try {
-        return { answer: await ask() };
-      } catch (error) {
-        if (PASSING.test(String(error))) throw error;
-        return { answer: `${what}: ${error}` };
-      }
-    });
+    const { answer } = await eventually(
+      `an answer to ${what}`,
+      CHANGE_MS_MAX,
+      async () => {
+        try {
+          return { answer: await ask() };
+        } catch (error) {
+          if (PASSING.test(String(error))) throw error;
+          return { answer: `${what}: ${error}` };
+        }
+      },
+      200,
+    );
     return answer;
   }
 }

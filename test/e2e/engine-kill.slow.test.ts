@@ -16,11 +16,12 @@ import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { openLsm } from "../../src/storage/lsm.ts";
 import { changesOf, countKey, WRITER_OPTIONS, WRITERS } from "../support/engine-writer.ts";
 import { inlineBackground } from "../support/inline-background.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 
 const SEED = testSeed("engine-kill");
 const WRITER = fileURLToPath(new URL("../support/engine-writer.ts", import.meta.url));
-const KILLS = Number(process.env.RUNS ?? 50);
+const KILLS = rounds(12, 50);
 /** The process is killed after at most this many acknowledged batches. */
 const BATCHES_MAX = 600;
 

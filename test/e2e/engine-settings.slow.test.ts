@@ -38,8 +38,11 @@ async function putAll(keyspace: Client): Promise<void> {
 async function fill(cluster: TestCluster): Promise<void> {
   await (await cluster.connect()).createKeyspace("leaderless", { mode: "quorum" });
   for (const keyspace of await keyspacesOf(cluster)) await putAll(keyspace);
-  await eventually("the leaderless store has written a table", WAIT_MS, async () =>
-    (await enginesOf(cluster)).some(({ name, flushes }) => name === "leaderless" && flushes > 0),
+  await eventually(
+    "the leaderless store has written a table",
+    WAIT_MS,
+    async () => (await enginesOf(cluster)).some(({ name, flushes }) => name === "leaderless" && flushes > 0),
+    200,
   );
 }
 

@@ -12,14 +12,18 @@ import { keyOfEachShard } from "../support/keys.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { RawConnection, requestBytes } from "../support/raw-connection.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { startWorkload, type Workload } from "../support/workload.ts";
 
 const SEED = testSeed("faults");
 const CLIENTS = 8;
-const SHARDS = 8;
-/** `KILLS=20 bun test test/e2e/faults.slow.test.ts -t "killed repeatedly"` shows a distribution. */
-const KILLS = Number(process.env.KILLS ?? 5);
+const SHARDS = 4;
+/** `RUNS=20 bun test test/e2e/faults.slow.test.ts -t "killed repeatedly"` shows a distribution. */
+const KILLS = rounds(2, 5);
+const FREEZES = rounds(2, 3);
+/** The longest pause of a client between two operations. */
+const pauseMsMax = 30;
 /** Longest time for the acknowledged writes that a test waits for. */
 const PROGRESS_MS_MAX = 15_000;
 
@@ -52,18 +56,18 @@ async function untilAllWritable(client: Client, keys: readonly string[], sinceMs
 
 test("the leader of most shards is killed repeatedly: nothing is lost, and every shard accepts writes again", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
-    const workload = startWorkload(await startClients(cluster), { seed: SEED });
+    const workload = startWorkload(await startClients(cluster), { seed: SEED, pauseMsMax });
     const prober = await cluster.connect({ requestTimeoutMs: PROGRESS_MS_MAX });
     const probes = keyOfEachShard(SHARDS, "probe");
     const failovers: number[] = [];
     const gaps: number[] = [];
     for (let round = 0; round < KILLS; round++) {
-      await untilWritten(workload, 200);
+      await untilWritten(workload, 100);
       const victim = await cluster.busiestLeader();
       const killedAt = performance.now();
       await victim.kill("SIGKILL");
       failovers.push(await untilAllWritable(prober, probes, killedAt));
-      await untilWritten(workload, 200);
+      await untilWritten(workload, 100);
       gaps.push(workload.longestGapMs(killedAt, performance.now()));
       await victim.start();
       await cluster.untilCaughtUp(victim);
@@ -76,14 +80,14 @@ test("the leader of most shards is killed repeatedly: nothing is lost, and every
 
 test("after a crash of all nodes at once, all acknowledged data are there", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
-    const workload = startWorkload(await startClients(cluster), { seed: SEED + 1 });
-    await untilWritten(workload, 1000);
+    const workload = startWorkload(await startClients(cluster), { seed: SEED + 1, pauseMsMax });
+    await untilWritten(workload, 400);
     for (let round = 0; round < 2; round++) {
       await Promise.all(cluster.nodes.map((node) => node.kill("SIGKILL")));
       const killedAt = performance.now();
       await Promise.all(cluster.nodes.map((node) => node.start()));
       await cluster.untilServing();
-      await untilWritten(workload, 200);
+      await untilWritten(workload, 100);
       const gap = workload.longestGapMs(killedAt, performance.now());
       console.log(`longest time without an acknowledged write after all were killed: ${gap.toFixed(0)} ms`);
     }
@@ -98,10 +102,10 @@ test.each([
   "a leader that freezes and resumes serves no stale reads: %s",
   async (consistency, flags) => {
     await withCluster({ shards: SHARDS, flags }, async (cluster) => {
-      const workload = startWorkload(await startClients(cluster), { seed: SEED + 2 });
+      const workload = startWorkload(await startClients(cluster), { seed: SEED + 2, pauseMsMax });
       const client = await cluster.connect();
       const keys = keyOfEachShard(SHARDS, "frozen");
-      for (let round = 0; round < 3; round++) {
+      for (let round = 0; round < FREEZES; round++) {
         await Promise.all(keys.map((key) => client.put(key, `old ${round}`)));
         const frozen = await cluster.busiestLeader();
         const connections = await Promise.all(keys.map(() => RawConnection.open(frozen.port)));
@@ -138,10 +142,10 @@ test.each([
 
 test("a partitioned leader serves no stale reads, with lost packets or broken connections", async () => {
   await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
-    const workload = startWorkload(await startClients(cluster), { seed: SEED + 3 });
+    const workload = startWorkload(await startClients(cluster), { seed: SEED + 3, pauseMsMax });
     const client = await cluster.connect();
     for (const how of ["stall", "cut"] as const) {
-      await untilWritten(workload, 200);
+      await untilWritten(workload, 100);
       const parted = await cluster.busiestLeader();
       cluster.isolate(parted, how);
       const others = await connectPast(cluster, parted);

@@ -11,6 +11,8 @@ const KEYS = keyOfEachShard(64, "key");
 const WAIT_MS = 90_000;
 /** The status of six nodes with 64 shards is expensive, and frequent polls would slow the moves. */
 const POLL_MS = 1000;
+/** The pause of a client after each key, so that the clients do not take all CPU time. */
+const PAUSE_MS = 40;
 
 /** By node: the number of shards that it stores. */
 function sharesOf({ nodes }: ClusterStatus): number[] {
@@ -41,6 +43,7 @@ async function count(client: Client, isDone: () => boolean): Promise<void> {
     for (const key of KEYS) {
       expect(await client.getText(key)).toBe(round === 0 ? undefined : String(round - 1));
       await client.put(key, String(round));
+      if (!isDone()) await Bun.sleep(PAUSE_MS);
     }
   }
 }

@@ -28,16 +28,21 @@ test(
   () =>
     withCluster({ shards: 1, http: true, flags: ["--redirect", "moved"] }, async (cluster) => {
       const target = "/v1/keys/a%2Fb?ttl=1h";
-      const follower = await eventually("a follower names the leader", WAIT_MS, async () => {
-        const leader = await cluster.busiestLeader();
-        const other = cluster.others(leader)[0]!;
-        const { status, headers } = await (await HttpClient.connect(other)).send(`PUT ${target}`);
-        return (
-          status === 307 &&
-          headers.get("location") === `http://127.0.0.1:${leader.httpPort}${target}` &&
-          other
-        );
-      });
+      const follower = await eventually(
+        "a follower names the leader",
+        WAIT_MS,
+        async () => {
+          const leader = await cluster.busiestLeader();
+          const other = cluster.others(leader)[0]!;
+          const { status, headers } = await (await HttpClient.connect(other)).send(`PUT ${target}`);
+          return (
+            status === 307 &&
+            headers.get("location") === `http://127.0.0.1:${leader.httpPort}${target}` &&
+            other
+          );
+        },
+        100,
+      );
       const http = await HttpClient.connect(follower);
       expect((await fetch(http.origin + target, { method: "PUT", body: "1" })).status).toBe(204);
       expect((await http.send("GET /v1/keys/a/b?redirect=0")).text).toBe("1");
@@ -52,10 +57,15 @@ test(
       expect((await http.send("GET /v1/keys/a/b")).text).toBe("2");
 
       await Promise.all(cluster.others(follower).map((node) => node.kill()));
-      const { headers, json } = await eventually("writes are refused", WAIT_MS, async () => {
-        const result = await http.send("PUT /v1/keys/other");
-        return result.status === 503 && result;
-      });
+      const { headers, json } = await eventually(
+        "writes are refused",
+        WAIT_MS,
+        async () => {
+          const result = await http.send("PUT /v1/keys/other");
+          return result.status === 503 && result;
+        },
+        200,
+      );
       expect([headers.get("retry-after"), json]).toMatchObject([
         "1",
         { retryable: true, outcome: "notDone" },

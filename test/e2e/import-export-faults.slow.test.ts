@@ -47,7 +47,7 @@ async function failOver(cluster: TestCluster, key: string): Promise<{ back: Prom
     (await cluster.status(cluster.others(node)[0])).shards.every(
       ({ leader }) => leader !== null && leader !== node.id,
     );
-  const back = eventually("new leaders", 20_000, hasSuccessor)
+  const back = eventually("new leaders", 20_000, hasSuccessor, 200)
     .then(() => node.kill())
     .then(() => node.start())
     .then(() => cluster.untilCaughtUp(node));

@@ -2,15 +2,16 @@
 import { expect, test } from "bun:test";
 import { Queue } from "bullmq";
 import { withCluster } from "../support/cluster.ts";
+import { rounds } from "../support/rounds.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-const JOBS = 10_000;
+const JOBS = rounds(2500, 10_000);
 /** No limit ends the script on a busy machine. */
 const TIMEOUT_MS = 120_000;
 const FLAGS = ["--request-timeout-ms", String(TIMEOUT_MS), "--script-cpu-ms", "60000"];
 
 test(
-  "BullMQ cleans 10,000 jobs whose keys are spread over four groups",
+  `BullMQ cleans ${JOBS} jobs whose keys are spread over four groups`,
   () =>
     withCluster({ nodes: 1, shards: 4, flags: FLAGS }, async ({ nodes }) => {
       const { port } = nodes[0]!;

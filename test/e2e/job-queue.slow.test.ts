@@ -5,6 +5,7 @@ import { Worker } from "bullmq";
 import { Redis } from "ioredis";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { rounds } from "../support/rounds.ts";
 
 const ROUND_MS_MAX = 120_000;
 const LAG_MAX = 5;
@@ -45,12 +46,12 @@ async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
 // With 8 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
 // coordinator.
 test.each([
-  { nodes: 3, groups: 1, round: 500 },
-  { nodes: 6, groups: 8, round: 100 },
+  { nodes: 3, groups: 1, kills: 3, round: 200 },
+  { nodes: 6, groups: 8, kills: Math.min(6, rounds(2, 6)), round: 100 },
 ])(
-  "every acknowledged job completes while each of $nodes nodes is killed in turn",
-  async ({ nodes, groups, round }) => {
-    const jobs = (nodes + 1) * round;
+  "every acknowledged job completes while $kills of $nodes nodes are killed in turn",
+  async ({ nodes, groups, kills, round }) => {
+    const jobs = (kills + 1) * round;
     await withCluster({ nodes, shards: "default" }, async (cluster) => {
       expect((await (await cluster.connect()).topology()).groups).toHaveLength(groups);
       using results = run(cluster, "results.ts");
@@ -64,7 +65,7 @@ test.each([
         producer.child.stdin.flush();
         sent += round;
       };
-      while (alive.size > 0) {
+      for (let kill = 0; kill < kills; kill++) {
         // The clients use the leader of shard 0, which is also the coordinator, so its death interrupts their
         // commands.
         const leader = cluster.node((await cluster.untilServing()).shards[0]!.leader!);

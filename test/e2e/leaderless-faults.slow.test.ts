@@ -52,14 +52,19 @@ async function expectAllServed(keyspace: Client, before: number): Promise<void> 
  * they have: `value` or `deleted`.
  */
 async function untilEqual(keyspace: Client, keys: readonly string[]): Promise<readonly string[]> {
-  return await eventually("all replicas have the same", CONVERGED_MS_MAX, async () => {
-    const found = await Promise.all(keys.map((key) => keyspace.explain(key)));
-    const states = found.map(({ versions = [] }) => {
-      const all = new Set(versions.map(({ state, version }) => `${state} ${version}`));
-      return all.size === 1 && versions.length === 3 ? versions[0]!.state : "unequal";
-    });
-    return states.includes("unequal") || states.includes("unknown") ? undefined : states;
-  });
+  return await eventually(
+    "all replicas have the same",
+    CONVERGED_MS_MAX,
+    async () => {
+      const found = await Promise.all(keys.map((key) => keyspace.explain(key)));
+      const states = found.map(({ versions = [] }) => {
+        const all = new Set(versions.map(({ state, version }) => `${state} ${version}`));
+        return all.size === 1 && versions.length === 3 ? versions[0]!.state : "unequal";
+      });
+      return states.includes("unequal") || states.includes("unknown") ? undefined : states;
+    },
+    200,
+  );
 }
 
 test("a client at quorum does not notice that any of three nodes is killed or cut off", async () => {

@@ -22,10 +22,14 @@ async function getAll(cluster: TestCluster): Promise<(string | undefined)[]> {
 async function recoverAt(cluster: TestCluster, node: NodeProcess): Promise<{ gone: number[] }> {
   // The command may ask any survivor for the status.
   for (const survivor of cluster.nodes.filter(({ isAlive }) => isAlive))
-    await eventually("the lost nodes are declared dead", WAIT_MS, async () =>
-      (await cluster.status(survivor)).nodes.every(({ id, state, status }) =>
-        cluster.node(id).isAlive ? status !== null : state === "dead",
-      ),
+    await eventually(
+      "the lost nodes are declared dead",
+      WAIT_MS,
+      async () =>
+        (await cluster.status(survivor)).nodes.every(({ id, state, status }) =>
+          cluster.node(id).isAlive ? status !== null : state === "dead",
+        ),
+      200,
     );
   const { code, output, errors } = await cli([node.address], "recover", "--yes", "--json");
   expect(code, output + errors).toBe(0);
@@ -53,11 +57,16 @@ test.each([
       for (const at of [4, 6]) await client.splitGroup(at);
       await putAll(cluster, "new");
       if (hasChild) await client.addReplica("n4", { shard: 5 });
-      await eventually("n4 is up to date", WAIT_MS, async () => {
-        const { shards, nodes } = await cluster.status(n4);
-        const own = nodes.find(({ id }) => id === "n4")!.status!.shards.find(({ shard }) => shard === 4);
-        return shards[6]!.group?.first === 6 && (!hasChild || own?.appliedIndex === shards[4]!.commitIndex);
-      });
+      await eventually(
+        "n4 is up to date",
+        WAIT_MS,
+        async () => {
+          const { shards, nodes } = await cluster.status(n4);
+          const own = nodes.find(({ id }) => id === "n4")!.status!.shards.find(({ shard }) => shard === 4);
+          return shards[6]!.group?.first === 6 && (!hasChild || own?.appliedIndex === shards[4]!.commitIndex);
+        },
+        200,
+      );
       await Promise.all(cluster.others(n4).map((node) => node.kill("SIGKILL")));
       cluster.wipe("n1");
       renameSync(image, n1.dataDirectory);

@@ -29,10 +29,15 @@ test("one node of three is left: it continues with its data, lost nodes stay out
 
     await Promise.all([n2, n3].map((node) => node.kill("SIGKILL")));
     cluster.wipe("n3");
-    const shown = await eventually("n1 takes the others for dead", STEP_MS_MAX, async () => {
-      const ran = await cli([n1.address], "recover");
-      return ran.errors.includes("have no majority without them") ? ran : undefined;
-    });
+    const shown = await eventually(
+      "n1 takes the others for dead",
+      STEP_MS_MAX,
+      async () => {
+        const ran = await cli([n1.address], "recover");
+        return ran.errors.includes("have no majority without them") ? ran : undefined;
+      },
+      500,
+    );
     expect(shown).toMatchObject({ code: 1, output: "nothing was changed\n" });
     expect(shown.errors).toContain("Run it again with --yes");
     const beforeRecoveryMs = Date.now();
@@ -62,10 +67,15 @@ test("one node of three is left: it continues with its data, lost nodes stay out
 
     const joiners = [cluster.joiner("n4"), cluster.joiner("n5")];
     await Promise.all(joiners.map((node) => node.start()));
-    await eventually("every shard has three replicas again", STEP_MS_MAX, async () => {
-      const { redundancy } = await client.status();
-      return redundancy?.missing === 0 && redundancy.toleratedFailures === 1;
-    });
+    await eventually(
+      "every shard has three replicas again",
+      STEP_MS_MAX,
+      async () => {
+        const { redundancy } = await client.status();
+        return redundancy?.missing === 0 && redundancy.toleratedFailures === 1;
+      },
+      200,
+    );
     await n1.kill("SIGKILL");
     const others = await cluster.connect({ addresses: joiners.map(({ address }) => address) });
     for (let i = 0; i < KEYS; i++) expect(await others.getText(`key:${i}`)).toBe(`value ${i}`);

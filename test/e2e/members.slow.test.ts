@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -16,6 +16,8 @@ const SEED = testSeed("members");
 const SHARDS = 4;
 const REPLICAS = 3;
 const CLIENTS = 4;
+/** The longest pause of a client between two operations. */
+const pauseMsMax = 40;
 const CHANGE_MS_MAX = 60_000;
 
 /** Waits until every shard has the right number of replicas on `nodes`, and none elsewhere. */
@@ -24,25 +26,30 @@ async function untilOn(
   nodes: readonly string[],
   asked?: NodeProcess,
 ): Promise<ClusterStatus> {
-  return await eventually(`shards on ${nodes}`, CHANGE_MS_MAX, async () => {
-    const status = await cluster.status(asked);
-    const views = status.nodes.flatMap((node) => node.status?.shards ?? []);
-    const led = views.filter(({ role, shard }) => role === "leader" && shard >= 0);
-    const size = Math.min(REPLICAS, nodes.length);
-    const fits = led.every(
-      ({ voters, learners, outgoing }) =>
-        voters.length === size &&
-        voters.every((id) => nodes.includes(id)) &&
-        learners.length + outgoing.length === 0,
-    );
-    return fits && led.length === SHARDS && status.moves.length === 0 ? status : undefined;
-  });
+  return await eventually(
+    `shards on ${nodes}`,
+    CHANGE_MS_MAX,
+    async () => {
+      const status = await cluster.status(asked);
+      const views = status.nodes.flatMap((node) => node.status?.shards ?? []);
+      const led = views.filter(({ role, shard }) => role === "leader" && shard >= 0);
+      const size = Math.min(REPLICAS, nodes.length);
+      const fits = led.every(
+        ({ voters, learners, outgoing }) =>
+          voters.length === size &&
+          voters.every((id) => nodes.includes(id)) &&
+          learners.length + outgoing.length === 0,
+      );
+      return fits && led.length === SHARDS && status.moves.length === 0 ? status : undefined;
+    },
+    200,
+  );
 }
 
 test("a node joins and replaces a lost one, without lost data or a break in writes", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
-    const workload = startWorkload(clients, { seed: SEED });
+    const workload = startWorkload(clients, { seed: SEED, pauseMsMax });
     const operator = await cluster.connect();
     for (let i = 0; i < 200; i++) await operator.put(`kept:${i}`, `value ${i}`);
 
@@ -79,21 +86,26 @@ test("a node joins and replaces a lost one, without lost data or a break in writ
 test("the shards of a dead node are replicated again after a while, and it gets its share when it returns", async () => {
   await withCluster({ nodes: 4, shards: SHARDS, flags: ["--lost-after-ms", "2000"] }, async (cluster) => {
     const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
-    const workload = startWorkload(clients, { seed: SEED + 1 });
+    const workload = startWorkload(clients, { seed: SEED + 1, pauseMsMax });
     const operator = await cluster.connect();
     expect(await operator.rebalance({ dryRun: true })).toMatchObject({ underWay: [], toCome: [], bytes: 0 });
     await cluster.node("n2").kill("SIGKILL");
     await untilOn(cluster, ["n1", "n3", "n4"]);
     await cluster.node("n2").start();
     // There are twelve replicas on four nodes.
-    await eventually("n2 has three shards again and leads one", CHANGE_MS_MAX, async () => {
-      const { nodes } = await cluster.status();
-      const views = nodes.map(({ status }) => status?.shards.filter(({ shard }) => shard >= 0) ?? []);
-      const leads = views.map((shards) => shards.some(({ role }) => role === "leader"));
-      // On a busy machine a node may have slow writes. Such a node leads nothing for a while.
-      const isSlow = nodes.map(({ status }) => status?.storage.slowDisk === true);
-      return views.every(({ length }) => length === 3) && leads.every((any, i) => any || isSlow[i]);
-    });
+    await eventually(
+      "n2 has three shards again and leads one",
+      CHANGE_MS_MAX,
+      async () => {
+        const { nodes } = await cluster.status();
+        const views = nodes.map(({ status }) => status?.shards.filter(({ shard }) => shard >= 0) ?? []);
+        const leads = views.map((shards) => shards.some(({ role }) => role === "leader"));
+        // On a busy machine a node may have slow writes. Such a node leads nothing for a while.
+        const isSlow = nodes.map(({ status }) => status?.storage.slowDisk === true);
+        return views.every(({ length }) => length === 3) && leads.every((any, i) => any || isSlow[i]);
+      },
+      200,
+    );
     expect(await operator.rebalance({ dryRun: false })).toMatchObject({ underWay: [], toCome: [] });
     await workload.stop();
     await workload.readAll(operator);
@@ -137,7 +149,7 @@ test("a node finds the others after all their addresses changed; a node with a l
 }, 90_000);
 
 test("an operator transfers leadership and reads the log of a group", async () => {
-  await withCluster({ shards: SHARDS }, async (cluster) => {
+  await withCluster({ shards: SHARDS, flags: PATIENT_FLAGS }, async (cluster) => {
     const operator = await cluster.connect();
     for (const to of ["n1", "n2", "n3"]) {
       expect(await operator.transferLeader(to, { shard: 2 })).toBe(true);

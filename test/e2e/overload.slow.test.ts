@@ -57,10 +57,15 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
     // Each client may have one write in flight from before the overload.
     const goal = workload.acknowledged + others.length + 1;
     const endMs = performance.now() + OVERLOAD_MS_MIN;
-    await eventually("other clients write while the overload lasts", WAIT_MS_MAX, async () => {
-      await backlogs();
-      return workload.acknowledged >= goal && performance.now() > endMs;
-    });
+    await eventually(
+      "other clients write while the overload lasts",
+      WAIT_MS_MAX,
+      async () => {
+        await backlogs();
+        return workload.acknowledged >= goal && performance.now() > endMs;
+      },
+      100,
+    );
     expect(load.exitCode).toBeNull();
     load.kill("SIGKILL");
     console.log(`${(resident / 2 ** 20).toFixed(0)} MiB resident memory at most`);
@@ -68,8 +73,11 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
     expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
 
     await workload.stop();
-    await eventually("no write waits", WAIT_MS_MAX, async () =>
-      (await backlogs()).every((used) => used === 0),
+    await eventually(
+      "no write waits",
+      WAIT_MS_MAX,
+      async () => (await backlogs()).every((used) => used === 0),
+      200,
     );
     const client = await cluster.connect({ requestTimeoutMs: WAIT_MS_MAX });
     await Promise.all(keyOfEachShard(SHARDS, "after").map((key) => client.put(key, "load")));

@@ -9,7 +9,7 @@ import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
-import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
@@ -19,9 +19,12 @@ const SHARDS = 8;
 const BANKS = 16;
 const ACCOUNTS = 4;
 const BALANCE = 1000;
+/** The longest pause of a bank between two transfers. */
+const PAUSE_MS_MAX = 200;
 const STEP_MS_MAX = 30_000;
 const PATIENT = { requestTimeoutMs: STEP_MS_MAX };
-const FILLER = { count: 6000, value: "filler".repeat(300) };
+/** 60% of it exceed the 4 MiB that a restore sends before it waits for a reply. */
+const FILLER = { count: 4200, value: "filler".repeat(300) };
 const ALL = ["on", "allkeys", "allchannels", "+@all"];
 /** Each transfer also extends a list, so that the archive edits pages. */
 const TRANSFER = `
@@ -84,10 +87,11 @@ test("a backup during transfers, a failover and a split has the right sums at ev
           () => acknowledged++,
           () => {},
         );
+        await Bun.sleep(random.below(PAUSE_MS_MAX));
       }
     });
     const afterTransfers = (): Promise<unknown> => {
-      const goal = acknowledged + 300;
+      const goal = acknowledged + 100;
       return eventually("transfers go on", STEP_MS_MAX, () => acknowledged >= goal);
     };
     const noteMoment = async (): Promise<void> => {
@@ -105,11 +109,15 @@ test("a backup during transfers, a failover and a split has the right sums at ev
       await noteMoment();
       await leader.start();
       await cluster.untilCaughtUp(leader);
-      await eventually("the group splits", STEP_MS_MAX, () =>
-        client.splitGroup(4).then(
-          () => true,
-          () => false,
-        ),
+      await eventually(
+        "the group splits",
+        STEP_MS_MAX,
+        () =>
+          client.splitGroup(4).then(
+            () => true,
+            () => false,
+          ),
+        100,
       );
       await noteMoment();
       await afterTransfers();
@@ -150,7 +158,7 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     await takeBackup(await cluster.connect({ ...PATIENT, user: "admin", password: "old" }), store);
   });
 
-  await withCluster({ nodes: 2, shards: SHARDS }, async (cluster) => {
+  await withCluster({ nodes: 2, shards: SHARDS, flags: PATIENT_FLAGS }, async (cluster) => {
     const refused = await cli(cluster.addresses(), "restore", store.location);
     expect(refused).toMatchObject({ code: 1, errors: expect.stringContaining("--skip-users") });
     expect(await cli(cluster.addresses(), "restore", store.location, "--skip-users")).toMatchObject({

@@ -84,11 +84,16 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       const redis = new Bun.RedisClient(`redis://${cluster.node("n1").address}`);
       expect(dashboardQueries().length).toBeGreaterThan(25);
       for (const expression of dashboardQueries()) {
-        await eventually(`data for ${expression}`, NOTICED_MS_MAX, async () => {
-          await redis.set("key", "value");
-          await redis.get("key");
-          return (await query(port, expression)).some(({ value }) => Number.isFinite(Number(value[1])));
-        });
+        await eventually(
+          `data for ${expression}`,
+          NOTICED_MS_MAX,
+          async () => {
+            await redis.set("key", "value");
+            await redis.get("key");
+            return (await query(port, expression)).some(({ value }) => Number.isFinite(Number(value[1])));
+          },
+          200,
+        );
       }
       redis.close();
       for (const monitor of monitors) expectPromtool(["check", "metrics"], await monitor.scrape());
@@ -96,7 +101,7 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       const firing = (name: string) =>
         query(port, `ALERTS{alertstate="firing", alertname=~"Flotilla(${name})"}`);
       const fired = (name: string) =>
-        eventually(`${name} fires`, NOTICED_MS_MAX, async () => (await firing(name))[0]?.metric);
+        eventually(`${name} fires`, NOTICED_MS_MAX, async () => (await firing(name))[0]?.metric, 200);
       expect(await firing("NodeDown|MajorityLost|UnderReplicated|NodeNotReady")).toEqual([]);
       await cluster.node("n3").kill();
       expect(await fired("NodeDown")).toMatchObject({ peer: "n3" });
@@ -105,6 +110,7 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
         "all groups are under-replicated",
         NOTICED_MS_MAX,
         async () => (await query(port, "sum(flotilla_raft_groups_under_replicated) == 5")).length > 0,
+        200,
       );
       expect(await firing("MajorityLost")).toEqual([]);
       await cluster.node("n2").kill();

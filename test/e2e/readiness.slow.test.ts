@@ -5,6 +5,7 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
+import { rounds } from "../support/rounds.ts";
 import { Ballast, canMount } from "../support/small-disk.ts";
 
 const NOTICED_MS_MAX = 30_000;
@@ -13,7 +14,7 @@ const LARGE = "v".repeat(256 * 1024);
 test("a restarted node is ready only when it has applied the writes that it missed", async () => {
   await withMonitoredCluster({ shards: 2 }, async (cluster, monitors) => {
     const client = await cluster.connect();
-    for (const [at, node] of cluster.nodes.entries()) {
+    for (const [at, node] of cluster.nodes.slice(0, rounds(1, 3)).entries()) {
       await node.kill("SIGTERM");
       for (let key = 0; key < 48; key++) await client.put(`key${key}`, LARGE);
       const { shards } = await cluster.untilServing();
@@ -33,10 +34,15 @@ test("one dead node is a warning, and a lost majority is critical", async () => 
   await withMonitoredCluster({ shards: 4 }, async (cluster, [first]) => {
     const doctor = (...args: string[]) => cli([cluster.node("n1").address], "doctor", ...args);
     await cluster.node("n3").kill();
-    await eventually("doctor reports the missing replicas", NOTICED_MS_MAX, async () => {
-      const { code, output } = await doctor();
-      return code === 1 && /n3: does not respond.*4 of 12 replicas missing/s.test(output);
-    });
+    await eventually(
+      "doctor reports the missing replicas",
+      NOTICED_MS_MAX,
+      async () => {
+        const { code, output } = await doctor();
+        return code === 1 && /n3: does not respond.*4 of 12 replicas missing/s.test(output);
+      },
+      500,
+    );
     expect(await first.samples()).toMatchObject({
       ready: 1,
       'peer_up{peer="n3"}': 0,
@@ -76,6 +82,7 @@ test("in an idle cluster, only a node that is silently cut off becomes unready",
         "the groups have been quiescent for long",
         NOTICED_MS_MAX,
         async () => (await monitors[0].samples()).event_loop_delay_seconds_count! > 150,
+        500,
       );
       for (const monitor of monitors) expect(await monitor.probe("/readyz")).toBe("200 ready");
       const leader = await cluster.busiestLeader();

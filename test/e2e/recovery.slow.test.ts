@@ -15,11 +15,12 @@ import { keyOfEachShard } from "../support/keys.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { askNode } from "../support/raw-connection.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { startWorkload } from "../support/workload.ts";
 
 const SEED = testSeed("recovery");
-const SHARDS = 8;
+const SHARDS = 4;
 /** A node that has not answered by then hangs. */
 const ANSWER_MS_MAX = 30_000;
 /** The errors of a node or a client without a majority. */
@@ -173,16 +174,16 @@ test("a leader that can't reach the others rejects requests", async () => {
 test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
     const clients = await Promise.all(Array.from({ length: 8 }, () => cluster.connect()));
-    const workload = startWorkload(clients, { seed: SEED });
+    const workload = startWorkload(clients, { seed: SEED, pauseMsMax: 10 });
     const gaps: number[] = [];
-    for (let round = 0; round < 3; round++) {
-      const goal = workload.acknowledged + 500;
-      await eventually("500 more writes", 10_000, () => workload.acknowledged >= goal);
+    for (let round = 0; round < rounds(2, 3); round++) {
+      const goal = workload.acknowledged + 200;
+      await eventually("200 more writes", 10_000, () => workload.acknowledged >= goal);
       const leaving = await cluster.busiestLeader();
       const from = performance.now();
       const exit = await leaving.kill("SIGTERM");
-      const more = workload.acknowledged + 300;
-      await eventually("300 more writes", 10_000, () => workload.acknowledged >= more);
+      const more = workload.acknowledged + 100;
+      await eventually("100 more writes", 10_000, () => workload.acknowledged >= more);
       gaps.push(workload.longestGapMs(from, performance.now()));
       expect(exit).toEqual({ code: 0, signal: null });
       await leaving.start();

@@ -34,8 +34,11 @@ test(
       await producer.call("RPUSH", "jobs", "small", Buffer.alloc(VALUE_BYTES_MAX, "x"));
       const metrics = await HttpClient.connect(leader);
       const untilMetric = (line: string) =>
-        eventually(line, WAIT_MS, async () =>
-          (await metrics.send("GET /metrics")).text.includes(`\n${line}\n`),
+        eventually(
+          line,
+          WAIT_MS,
+          async () => (await metrics.send("GET /metrics")).text.includes(`\n${line}\n`),
+          200,
         );
 
       const worker = await RespClient.connect(follower.port);

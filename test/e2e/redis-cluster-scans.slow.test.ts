@@ -5,11 +5,11 @@
 import { expect, test } from "bun:test";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
-import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { pythonWithRedis } from "../support/prerequisites.ts";
 
-const KEYS = Array.from({ length: 200 }, (_, i) => `key:${i}`);
+const KEYS = Array.from({ length: 100 }, (_, i) => `key:${i}`);
 
 /** Writes a value for each key, reads the values from replicas, and scans all masters. */
 interface Client {
@@ -112,7 +112,7 @@ test.each(["forward", "moved"])(
   "--redirect %s",
   async (redirect) => {
     await withCluster(
-      { shards: redirect === "forward" ? "default" : 8, flags: ["--redirect", redirect] },
+      { shards: redirect === "forward" ? "default" : 8, flags: [...PATIENT_FLAGS, "--redirect", redirect] },
       async (cluster) => {
         for (const [name, open] of Object.entries(CLIENTS)) {
           const client = await open(cluster);

@@ -20,9 +20,9 @@ async function ask(...words: Word[]): Promise<string> {
   return await client.call(...words);
 }
 
-/** Runs `call` for each `i` and its `text`, which have 20 MB together. */
+/** Runs `call` for each `i` and its `text`, which have 13 MiB together. The limit is 12 MiB. */
 function filling(call: string): Word[] {
-  const script = `for i = 1, 5000 do local text = i .. string.rep('x', 4000); redis.call(${call}) end`;
+  const script = `for i = 1, 3400 do local text = i .. string.rep('x', 4000); redis.call(${call}) end`;
   return ["EVAL", script, "1", here];
 }
 
@@ -67,7 +67,7 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
     async (_, call, commands) => {
       await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
       await run(redis.client, [filling(call), ["PEXPIREAT", here, `${DEADLINE_MS}`]]);
-      await redis.client.call("HPEXPIREAT", here, `${DEADLINE_MS}`, "FIELDS", "2", "7", "4000");
+      await redis.client.call("HPEXPIREAT", here, `${DEADLINE_MS}`, "FIELDS", "2", "7", "3000");
       await using follow = new FollowProcess(cluster(), redis.url);
       await eventually("the snapshot", WAIT_MS, () => follow.out.includes("caught up"));
       expect(await ask("RENAME", here, there)).toContain("another Raft group may have at most");
@@ -82,7 +82,7 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
   test("is renamed although its large elements are neighbors, it has expired in the copy, and the import is killed", async () => {
     await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
     const fill = `
-      for i = 1, 20 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000000)) end
+      for i = 1, 14 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000000)) end
       for i = 1, 5000 do redis.call('RPUSH', KEYS[1], i) end`;
     await run(redis.client, [["EVAL", fill, "1", here]]);
     await using first = new FollowProcess(cluster(), redis.url);

@@ -7,6 +7,7 @@ import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
 import { expectCopyOf, FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { empty } from "../support/redis-round-trip.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { collectionPipelines } from "../support/server/random/collections.ts";
 import {
@@ -22,7 +23,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const SEED = testSeed(import.meta.file);
-const PIPELINES = Number(process.env.RUNS ?? 400);
+const PIPELINES = rounds(100, 400);
 const MANY_KEYS = 25_000;
 const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
 afterEach(() => empty(cluster()));
@@ -109,6 +110,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
         "the last write arrives",
         120_000,
         async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
+        200,
       );
       await follow.complete();
       const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];

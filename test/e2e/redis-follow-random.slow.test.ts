@@ -14,6 +14,7 @@ import {
   randomWrites,
   SOURCE_OPTIONS,
 } from "../support/followed-redis.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import {
   DEADLINE_MS,
@@ -27,7 +28,7 @@ import {
 import { RespClient } from "../support/server/resp-client.ts";
 
 const SEED = testSeed(import.meta.file);
-const PIPELINES = Number(process.env.PIPELINES ?? 120);
+const PIPELINES = rounds(40, 120);
 const KILLS = 3;
 const { PEERS } = process.env;
 const chosen = furtherPeers().filter(({ name }) => PEERS === "all" || name === (PEERS ?? usualPeer?.name));
@@ -85,7 +86,7 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
             await write(1);
             return follow.process.exitCode !== null || (await acknowledged(redis)) > before;
           });
-          await write(random.below(PIPELINES / 2));
+          await write(random.below(Math.ceil(PIPELINES / 2)));
           expect(follow.process.exitCode, follow.err).toBeNull();
           await follow.kill();
           expect(follow.err).not.toContain("dividing");

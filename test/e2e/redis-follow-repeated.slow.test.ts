@@ -132,6 +132,7 @@ for (const name of ["Redis 8.8", "Valkey 9.1"]) {
         "the last write arrives",
         120_000,
         async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
+        200,
       );
       await follow.complete();
       await expectCopyOf(program!, [source], cluster());

@@ -23,7 +23,7 @@ const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
 const programs = furtherPeers().filter(({ name, version }) => name === usualPeer?.name || version >= 8);
 
 const reports = ({ client }: Peer, text: string): Promise<boolean> =>
-  eventually(text, WAIT_MS, async () => (await client.call("INFO")).includes(text));
+  eventually(text, WAIT_MS, async () => (await client.call("INFO")).includes(text), 100);
 
 async function ask(port: number, ...words: Word[]): Promise<string> {
   using client = await RespClient.connect(port);

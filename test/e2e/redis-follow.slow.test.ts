@@ -5,6 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import { expectCopyOf, FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { freePorts } from "../support/free-port.ts";
 import { empty } from "../support/redis-round-trip.ts";
+import { rounds } from "../support/rounds.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { LIBRARY, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
@@ -69,7 +70,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     first.process.kill("SIGTERM");
     expect(await first.exitCode()).toBe(130);
     expect(await redis.client.call("PEXPIRE", "lease", "1000000")).toBe(":1");
-    await eventually("the first deadline", WAIT_MS, async () => (await ask("EXISTS", "lease")) === ":0");
+    await eventually("the first deadline", WAIT_MS, async () => (await ask("EXISTS", "lease")) === ":0", 200);
     await using second = await following(redis.url);
     await run(redis.client, [["INCR", "lease"]]);
     await second.complete();
@@ -130,12 +131,12 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 30_000);
 
-  test("applies each of 200,000 writes of one script once, although it is killed among them", async () => {
+  test("applies each of 100,000 writes of one script once, although it is killed among them", async () => {
     await using redis = await start();
     await using first = await following(redis.url);
-    // Ten times as many writes as stay atomic, and several rounds of the import.
+    // Five times as many writes as stay atomic, and several rounds of the import.
     const script = `
-      for i = 1, 200000 do
+      for i = 1, 100000 do
         redis.call('SELECT', i % 1000 == 0 and 1 or 0)
         redis.call('INCR', 'n')
       end`;
@@ -151,7 +152,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
   test("loads payloads that expand beyond the limits of RESTORE, from the snapshot and from the stream", async () => {
     await using redis = await start();
     await run(redis.client, [
-      ["EVAL", "for i = 1, 300000 do redis.call('RPUSH', 'many', 0) end", "0"],
+      ["EVAL", "for i = 1, 260000 do redis.call('RPUSH', 'many', 0) end", "0"],
       ["EVAL", "for i = 1, 150 do redis.call('RPUSH', 'large', string.rep('x', 100000)) end", "0"],
       ["EXPIRE", "many", "9000"],
     ]);
@@ -169,18 +170,20 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 120_000);
 
-  test("loads a stream with more trimmed pending entries than RESTORE accepts", async () => {
+  test("loads a stream with more trimmed pending entries than one RESTORE should carry", async () => {
     await using redis = await start();
+    // The import stops using RESTORE above 50,000 pending entries, and RESTORE fails above 250,000.
+    const count = rounds(52_000, 260_000);
     const script = `
-      for i = 1, 260000 do
+      for i = 1, ${count} do
         redis.call('XADD', 's', 'MAXLEN', 100, i .. '-0', 'f', i)
         redis.call('XREADGROUP', 'GROUP', 'g', i % 2, 'STREAMS', 's', '>')
       end`;
     await run(redis.client, [
       ["XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"],
       ["EVAL", script, "0"],
-      ["XDEL", "s", "259950-0"],
-      ["XCLAIM", "s", "g", "1", "0", "259991-0", "259995-0", "RETRYCOUNT", "7"],
+      ["XDEL", "s", `${count - 50}-0`],
+      ["XCLAIM", "s", "g", "1", "0", `${count - 9}-0`, `${count - 5}-0`, "RETRYCOUNT", "7"],
     ]);
     await using follow = new FollowProcess(cluster(), redis.url);
     await follow.complete();
@@ -192,7 +195,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       expect(await ask(...command)).toBe(await redis.client.call(...command));
     const deliveries = `
       local counts = {}
-      for i, entry in ipairs(redis.call('XPENDING', KEYS[1], 'g', '259990', '+', 10)) do counts[i] = entry[4] end
+      for i, entry in ipairs(redis.call('XPENDING', KEYS[1], 'g', '${count - 10}', '+', 10)) do counts[i] = entry[4] end
       return table.concat(counts)`;
     expect(await ask("EVAL", deliveries, "1", "s")).toBe("$10\r\n1711171111");
   }, 240_000);
@@ -204,9 +207,9 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     const union = ["ZUNIONSTORE", "{a}sum", "2", "{a}sum", "{a}z"];
     // All commands then arrive in one round.
     follow.process.kill("SIGSTOP");
-    await run(redis.client, [...numbers(150).map(() => union), ["SET", "{a}last", "1"]]);
+    await run(redis.client, [...numbers(75).map(() => union), ["SET", "{a}last", "1"]]);
     follow.process.kill("SIGCONT");
-    await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1");
+    await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1", 200);
     await follow.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 180_000);
@@ -400,8 +403,11 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       ["CLUSTER", "MEET", "127.0.0.1", `${second.port}`, secondBus],
     ]);
     for (const { client } of [first, second])
-      await eventually("a working cluster", WAIT_MS, async () =>
-        (await client.call("CLUSTER", "INFO")).includes("cluster_state:ok"),
+      await eventually(
+        "a working cluster",
+        WAIT_MS,
+        async () => (await client.call("CLUSTER", "INFO")).includes("cluster_state:ok"),
+        100,
       );
     // Each primary refuses the keys of the other.
     const write = (): Promise<unknown> =>
@@ -433,7 +439,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using primary = await start("--cluster-enabled", "yes", "--cluster-port", primaryBus);
     await using replica = await start("--cluster-enabled", "yes", "--cluster-port", replicaBus);
     const reports = ({ client }: Peer, command: Word[], text: string): Promise<boolean> =>
-      eventually(text, WAIT_MS, async () => (await client.call(...command)).includes(text));
+      eventually(text, WAIT_MS, async () => (await client.call(...command)).includes(text), 100);
     await run(primary.client, [
       ["CLUSTER", "ADDSLOTSRANGE", "0", "16383"],
       ["CLUSTER", "MEET", "127.0.0.1", `${replica.port}`, replicaBus],

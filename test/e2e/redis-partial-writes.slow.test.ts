@@ -25,7 +25,12 @@ test(
         return String(reply);
       };
       await cluster.node(leaderOf(down)).kill();
-      await eventually("the shard is down", 15_000, async () => /^CLUSTERDOWN/.test(await send("DEL", down)));
+      await eventually(
+        "the shard is down",
+        15_000,
+        async () => /^CLUSTERDOWN/.test(await send("DEL", down)),
+        200,
+      );
 
       const atomic = await Promise.all([
         send("MSET", up, "1", down, "1"),

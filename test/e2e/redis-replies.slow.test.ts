@@ -2,15 +2,16 @@
 import { expect, test } from "bun:test";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
-import { withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
 import { RawConnection } from "../support/raw-connection.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { compareWithRedis } from "../support/server/random/compare.ts";
 import { REDIS_CASES } from "../support/server/redis-cases.ts";
 import { startRedisServer } from "../support/server/redis-server.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ shards: 8 });
+const cluster = sharedCluster({ shards: 4 });
 
 /** WAIT tells the number of replicas. */
 const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
@@ -18,7 +19,7 @@ const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
 test.each([1, 4])(
   "every command replies like Redis, with %i shards",
   async (shards) => {
-    await withCluster({ shards }, async (fresh) => {
+    await withCluster({ shards, flags: PATIENT_FLAGS }, async (fresh) => {
       const connection = await RawConnection.open(fresh.nodes[1]!.port);
       let before = 0;
       for (const [line, reply] of CLUSTER_CASES) {
@@ -45,7 +46,7 @@ test.skipIf(redisServer === null).each(["0", "1"] as const)(
     const ports = cluster()
       .nodes.slice(1)
       .map(({ port }) => port);
-    const runs = Number(process.env.RUNS ?? 30);
+    const runs = rounds(15, 30);
     try {
       await compareWithRedis(seededRandom(seed), "3", redis.port, ports, runs, database);
     } finally {

@@ -98,12 +98,14 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
         "the old master is no replica",
         20_000,
         async () => !(await ask(survivor!, "REPLICAS", "jobs")).includes(old.address),
+        200,
       );
       (master === survivor ? third! : survivor!).pause();
       await eventually(
         "the last node names no master",
         20_000,
         async () => !(await masterOf(cluster, master)),
+        200,
       );
       expect(await ask(master, "MASTERS")).toBe("*0");
       expect(await ask(master, "MASTER", "jobs")).toStartWith("-CLUSTERDOWN");
@@ -179,6 +181,7 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
       "this host gets its home",
       20_000,
       async () => (await masterOf(cluster, third)) === home,
+      200,
     );
     const options = { failoverDetector: true, sentinels: addressesOf([third]), updateSentinels: false };
     const bystander = stack.adopt(ioredis(cluster, options), (client) => client.disconnect());
@@ -189,8 +192,11 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
     hanging.pause();
     await countWithout(hanging);
     hanging.resume();
-    await eventually("the node has returned", 20_000, async () =>
-      (await ask(third, "REPLICAS", "jobs")).includes(hanging.address),
+    await eventually(
+      "the node has returned",
+      20_000,
+      async () => (await ask(third, "REPLICAS", "jobs")).includes(hanging.address),
+      200,
     );
     await killed.kill();
     await countWithout(killed);

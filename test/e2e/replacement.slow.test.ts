@@ -14,7 +14,7 @@ import { NodeProcess } from "../support/node-process.ts";
 import { commandOf } from "../support/programs.ts";
 
 const WAIT_MS = 30_000;
-const POLL_MS = 250;
+const POLL_MS = 750;
 
 function operatorOf(cluster: TestCluster) {
   const run = (...args: string[]) => cli([cluster.node("n1").address], ...args);

@@ -37,7 +37,7 @@ test("five nodes with five replicas survive two deaths while their only group is
       ),
     );
     const advice = /n4, n5 hold no voting replica.*flotilla replicas 5/s;
-    await eventually("doctor's advice", WAIT_MS, async () => advice.test((await run("doctor")).output));
+    await eventually("doctor's advice", WAIT_MS, async () => advice.test((await run("doctor")).output), 500);
 
     expect(await run("replicas")).toMatchObject({ code: 0, output: "3 replicas of each shard\n" });
     expect(await run("replicas", "17")).toMatchObject({ code: 2 });

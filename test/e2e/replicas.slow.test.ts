@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { cli } from "../support/cli.ts";
-import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { askNode } from "../support/raw-connection.ts";
@@ -33,20 +33,30 @@ async function untilHeld(
   voters: readonly string[],
   copies: readonly string[],
 ): Promise<void> {
-  await eventually(`voters ${voters}, learners ${copies}`, CHANGE_MS_MAX, async () => {
-    const found = await holders(cluster);
-    return found.voters.join() === voters.join() && found.copies.join() === copies.join();
-  });
+  await eventually(
+    `voters ${voters}, learners ${copies}`,
+    CHANGE_MS_MAX,
+    async () => {
+      const found = await holders(cluster);
+      return found.voters.join() === voters.join() && found.copies.join() === copies.join();
+    },
+    200,
+  );
 }
 
 test("a learner serves stale reads, is promoted and demoted, and loses its replica", async () => {
-  await withCluster({ nodes: 4, shards: 1 }, async (cluster) => {
+  await withCluster({ nodes: 4, shards: 1, flags: PATIENT_FLAGS }, async (cluster) => {
     const at = cluster.addresses();
     expect((await cli(at, "put", "a", "1")).code).toBe(0);
-    const { voters } = await eventually("the shard has three voters", CHANGE_MS_MAX, async () => {
-      const found = await holders(cluster);
-      return found.voters.length === 3 && found.copies.length === 0 ? found : undefined;
-    });
+    const { voters } = await eventually(
+      "the shard has three voters",
+      CHANGE_MS_MAX,
+      async () => {
+        const found = await holders(cluster);
+        return found.voters.length === 3 && found.copies.length === 0 ? found : undefined;
+      },
+      200,
+    );
     const fourth = cluster.nodes.find(({ id }) => !voters.includes(id))!;
     const { id } = fourth;
     expect(await staleAt(fourth, "a")).toBeUndefined();
@@ -71,10 +81,15 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
       code: 0,
       output: `${id} is a voter of shard 0\n`,
     });
-    await eventually(`${id} votes in the place of another node`, CHANGE_MS_MAX, async () => {
-      const found = await holders(cluster);
-      return found.voters.length === 3 && found.voters.includes(id) && found.copies.length === 0;
-    });
+    await eventually(
+      `${id} votes in the place of another node`,
+      CHANGE_MS_MAX,
+      async () => {
+        const found = await holders(cluster);
+        return found.voters.length === 3 && found.voters.includes(id) && found.copies.length === 0;
+      },
+      200,
+    );
 
     expect(await cli(at, "member", "demote", id, "0")).toMatchObject({
       code: 0,

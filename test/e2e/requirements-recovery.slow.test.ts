@@ -17,21 +17,31 @@ test("recorded requirements survive replace and recover", async () => {
     const asAdmin = (id: string) =>
       cluster.connect({ addresses: [cluster.node(id).address], tls: certificates.texts("admin") });
     const run = (id: string, ...args: string[]) =>
-      eventually(`${args[0]} succeeds`, STEP_MS_MAX, async () => {
-        const ran = await cli([cluster.node(id).address], ...tlsFlags(certificates, "admin"), ...args);
-        expect(ran).toMatchObject({ code: 0 });
-        return true;
-      });
+      eventually(
+        `${args[0]} succeeds`,
+        STEP_MS_MAX,
+        async () => {
+          const ran = await cli([cluster.node(id).address], ...tlsFlags(certificates, "admin"), ...args);
+          expect(ran).toMatchObject({ code: 0 });
+          return true;
+        },
+        500,
+      );
     const add = async (id: string, seed: string) => {
       const file = join(certificates.directory, "token");
       writeFileSync(file, await (await asAdmin(seed)).createToken());
       await cluster.joiner(id, "--join-token-file", file, ...tlsFlags(certificates, id)).start();
     };
     const untilRecorded = (id: string) =>
-      eventually(`${id} knows the requirements`, STEP_MS_MAX, async () => {
-        const { requirements } = await (await asAdmin(id)).status({ address: cluster.node(id).address });
-        return requirements?.auth === "required" && requirements.tls === "required";
-      });
+      eventually(
+        `${id} knows the requirements`,
+        STEP_MS_MAX,
+        async () => {
+          const { requirements } = await (await asAdmin(id)).status({ address: cluster.node(id).address });
+          return requirements?.auth === "required" && requirements.tls === "required";
+        },
+        200,
+      );
     const expectFlagsOverridden = async (id: string) => {
       await cluster.node(id).kill();
       await cluster.withFlags(id, "--no-require-auth", "--no-require-tls").start();
@@ -56,12 +66,17 @@ test("recorded requirements survive replace and recover", async () => {
     await add("n4", "n1");
     await run("n1", "replace", "n3", "n4");
     // A learner may apply entries before it has stored them, so only a voter is sure to keep its replica.
-    await eventually("n4 votes in every group", STEP_MS_MAX, async () => {
-      const { address } = cluster.node("n4");
-      const { shards } = await (await asAdmin("n4")).status({ scope: "node", address });
-      expect(shards.map(({ voters }) => voters.join())).toEqual(Array(3).fill("n1,n2,n4"));
-      return true;
-    });
+    await eventually(
+      "n4 votes in every group",
+      STEP_MS_MAX,
+      async () => {
+        const { address } = cluster.node("n4");
+        const { shards } = await (await asAdmin("n4")).status({ scope: "node", address });
+        expect(shards.map(({ voters }) => voters.join())).toEqual(Array(3).fill("n1,n2,n4"));
+        return true;
+      },
+      200,
+    );
     await expectFlagsOverridden("n4");
 
     await Promise.all(["n1", "n2"].map((id) => cluster.node(id).kill()));

@@ -104,10 +104,15 @@ test("only an administrator lifts a requirement, and a node then drops it with a
   ).toContain('"event":"changeRequirement","user":"admin"');
   const admin = await asAdmin();
   const untilState = (state: string) =>
-    eventually(`authentication is ${state}`, 20_000, async () => {
-      const { requirements } = await admin.status({ address: cluster.node("n2").address });
-      return requirements?.auth === state;
-    });
+    eventually(
+      `authentication is ${state}`,
+      20_000,
+      async () => {
+        const { requirements } = await admin.status({ address: cluster.node("n2").address });
+        return requirements?.auth === state;
+      },
+      200,
+    );
   await untilState("lifted");
   await expectProtected("n2");
 

@@ -47,10 +47,15 @@ test("a node comes back where it was, and a new port is remembered", async () =>
     const expected =
       flags.length === 0 && !running.some(({ out }) => out.includes(addressOf(other))) ? port : other;
     expect(again.out).toStartWith(`n1 serves on ${addressOf(expected)} `);
-    await eventually("the address and the label are in the facts", WAIT_MS, async () => {
-      const { output } = await cli([addressOf(expected)], "--json", "topology");
-      return output.includes(`"${addressOf(expected)}"`) && output.includes('"zone":"x"');
-    });
+    await eventually(
+      "the address and the label are in the facts",
+      WAIT_MS,
+      async () => {
+        const { output } = await cli([addressOf(expected)], "--json", "topology");
+        return output.includes(`"${addressOf(expected)}"`) && output.includes('"zone":"x"');
+      },
+      500,
+    );
     await stop(again);
   }
   const joins = start("node", "--data", "alone", "--join", "127.0.0.1:9");
@@ -124,10 +129,15 @@ test("a node without the others says what it waits for, shows its shards and ser
   await cluster.says(/serve on/);
   const ask = (...args: string[]) => cli([addressOf(port)], ...args);
   expect((await ask("put", "k", "v")).code).toBe(0);
-  await eventually("n1 has the value", WAIT_MS, async () => {
-    const { output } = await ask("get", "k", "--stale");
-    return output === '"v"\n';
-  });
+  await eventually(
+    "n1 has the value",
+    WAIT_MS,
+    async () => {
+      const { output } = await ask("get", "k", "--stale");
+      return output === '"v"\n';
+    },
+    500,
+  );
   await stop(cluster);
 
   const alone = start("node", "--id", "n1", "--data", "waiting/n1");

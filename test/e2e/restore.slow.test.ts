@@ -19,8 +19,11 @@ async function growAndBackUp(cluster: TestCluster): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.start()));
   for (const { address } of cluster.nodes) {
     const client = await cluster.connect();
-    await eventually("all nodes are connected", 20_000, async () =>
-      (await client.status({ scope: "node", address })).peers.every(({ connected }) => connected),
+    await eventually(
+      "all nodes are connected",
+      20_000,
+      async () => (await client.status({ scope: "node", address })).peers.every(({ connected }) => connected),
+      100,
     );
   }
   await (await cluster.connect()).put("key", "new");
@@ -87,8 +90,11 @@ test("a secured cluster is restored on new ports with --join", async () => {
     );
     const tls = certificates.texts();
     const founder = await cluster.connect({ tls });
-    await eventually("admin exists", 20_000, () =>
-      founder.setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
+    await eventually(
+      "admin exists",
+      20_000,
+      () => founder.setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
+      100,
     );
     await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
     const { address } = cluster.moved("n1");

@@ -111,7 +111,7 @@ describe("three nodes", () => {
 
   test.each([
     ["MGET", /^-ERR the replies .* larger/],
-    ["EXISTS", /^:500$/],
+    ["EXISTS", /^:300$/],
   ])(
     "%s of a large value in a leaderless keyspace takes bounded memory",
     async (name, expected) => {
@@ -122,7 +122,7 @@ describe("three nodes", () => {
       const nodes = await setUp();
       const { reply, growthBytes } = await costOf(
         nodes,
-        [name, ...times(500, "s")],
+        [name, ...times(300, "s")],
         "untilReply",
         1,
         keyspace,

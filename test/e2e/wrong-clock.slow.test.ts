@@ -36,10 +36,15 @@ test.skipIf(!canFakeClocks)(
         expect(performance.now() - shortMs).toBeGreaterThan(900);
       };
       const untilClockIs = (isWrong: boolean) =>
-        eventually(`n1 says whether its clock is wrong: ${isWrong}`, NOTICED_MS_MAX, async () => {
-          const { nodes } = await cluster.status(cluster.node("n2"));
-          return nodes.find(({ id }) => id === "n1")?.status?.clock?.isWrong === isWrong;
-        });
+        eventually(
+          `n1 says whether its clock is wrong: ${isWrong}`,
+          NOTICED_MS_MAX,
+          async () => {
+            const { nodes } = await cluster.status(cluster.node("n2"));
+            return nodes.find(({ id }) => id === "n1")?.status?.clock?.isWrong === isWrong;
+          },
+          200,
+        );
       await untilClockIs(false);
       clock.set(DAY_S);
       await expectRightExpiries("while the clock is wrong");

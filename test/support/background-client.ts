@@ -6,7 +6,7 @@ import type { NodeProcess } from "./node-process.ts";
 import { loopCpuMs } from "./watched-command.ts";
 
 /** The pause between two requests, so that the client is no load. */
-const PAUSE_MS = 2;
+const PAUSE_MS = 25;
 /**
  * The maximum CPU time that the event loop of the watched node may use while the client waits for a
  * write and a read.
@@ -34,7 +34,7 @@ export class BackgroundClient {
    * stalled.
    */
   async expectUndisturbed(): Promise<void> {
-    const goal = this.#rounds + 20;
+    const goal = this.#rounds + 10;
     await Promise.race([
       this.#loop,
       eventually("the background client gets answers", 30_000, () => this.#rounds >= goal),

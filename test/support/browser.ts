@@ -78,7 +78,7 @@ export async function shows(element: Locator, expected: string | RegExp): Promis
       const text = (await element.innerText({ timeout: 1000 })).replace(/\s+/g, " ");
       return typeof expected === "string" ? text.includes(expected) : expected.test(text);
     },
-    50,
+    100,
   );
 }
 

@@ -50,7 +50,7 @@ const SERVING_MS_MAX = 15_000;
 /** Longest time until a node that was down has caught up. */
 const CATCH_UP_MS_MAX = 15_000;
 /** The interval of checks that fetch a status, which costs every node processor time. */
-const STATUS_EVERY_MS = 50;
+const STATUS_EVERY_MS = 100;
 /** How many lines of each node's output are shown when a test fails. */
 const PRINTED_LINES_MAX = 150;
 /** Two test runs may choose the same port at the same time. */

@@ -18,11 +18,16 @@ export class Monitor {
   }
 
   async untilReadiness(expected: string): Promise<void> {
-    await eventually(`/readyz says ${expected}`, READY_MS_MAX, async () => {
-      const found = await this.probe("/readyz");
-      if (!found.startsWith(expected)) throw new Error(found);
-      return true;
-    });
+    await eventually(
+      `/readyz says ${expected}`,
+      READY_MS_MAX,
+      async () => {
+        const found = await this.probe("/readyz");
+        if (!found.startsWith(expected)) throw new Error(found);
+        return true;
+      },
+      100,
+    );
   }
 
   async scrape(): Promise<string> {

@@ -23,7 +23,7 @@ for (let round = 1n; isRunning; round++) {
     }),
   );
   process.stdout.write(".");
-  await Bun.sleep(50);
+  await Bun.sleep(200);
 }
 client.close();
 console.log("all requests succeeded");
