@@ -29,7 +29,8 @@ if $PROGRAM_NAME == __FILE__
     id = "job-#{ids.next}"
     Job.set(queue: queue).perform_async(id)
     record("acknowledged", id)
-  rescue Redis::BaseError => error
+  # The Redis library does not wrap the error of a connection that is reset while it opens.
+  rescue Redis::BaseError, Errno::ECONNRESET => error
     warn error.inspect
     sleep 0.2
     retry
