@@ -8,7 +8,8 @@ import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { expectType } from "../expect-type.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
-import { buildValue, loadValue } from "../rdb/stored-value.ts";
+import { buildValue, loadValue, type NewValue } from "../rdb/stored-value.ts";
+import type { RdbValue } from "../rdb/value.ts";
 import type { RdbVersion } from "../rdb/value-writer.ts";
 import type { Reply } from "../reply.ts";
 import { expectFieldExpiry } from "./field-expiry.ts";
@@ -115,10 +116,11 @@ export function store(
 ): void {
   const { nowMs, wallMs } = transaction;
   const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  const value = decodePayload(payload, (found) => {
+  const build = (found: RdbValue): NewValue | undefined => {
     expectType(environment, found.type);
     return buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment));
-  });
+  };
+  const value = decodePayload(payload, build, transaction.work);
   if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

@@ -5,8 +5,10 @@
  * A CBOR library would not do: it cannot tell `1.0` from `1`, and reorders members with names such as "2".
  */
 import { isUtf8 } from "node:buffer";
+import { ByteWriter } from "../../../protocol/cbor.ts";
 import { formatNumber, type JsonNumber } from "../../data/json/number.ts";
 import { DEPTH_MAX, DOCUMENT_BYTES_MAX, documentTooLarge, JsonError } from "../../data/json/text.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ArraySource, viewOf } from "./byte-source.ts";
 import { malformed } from "./value.ts";
@@ -50,11 +52,11 @@ const TYPED_ARRAYS = new Map<number, NumberFormat>([
 ]);
 
 /** Throws `RdbError` if the bytes are malformed, and `JsonError` beyond the limits of a document. */
-export function textOfCbor(bytes: Uint8Array): Uint8Array {
+export function textOfCbor(bytes: Uint8Array, work: Work): Uint8Array {
   const source = new ArraySource(bytes);
-  const text = new Text();
+  const text = new Text(work);
   readItem(source, text, 0);
-  return source.remaining === 0 ? text.bytes() : malformed("bytes follow a JSON document");
+  return source.remaining === 0 ? text.writer.view() : malformed("bytes follow a JSON document");
 }
 
 function readItem(source: ArraySource, text: Text, depth: number): void {
@@ -88,7 +90,7 @@ function readChildren(source: ArraySource, text: Text, first: number, depth: num
 function readString(source: ArraySource, text: Text, first: number): void {
   const bytes = contentOf(source, first, MAJOR.text);
   if (bytes.length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
-  text.add(isUtf8(bytes) ? JSON.stringify(DECODER.decode(bytes)) : malformed(BAD_ITEM));
+  text.add(isUtf8(bytes) ? utf8(JSON.stringify(DECODER.decode(bytes))) : malformed(BAD_ITEM));
 }
 
 function readTypedArray(source: ArraySource, text: Text, first: number): void {
@@ -116,23 +118,25 @@ function argumentOf(source: ArraySource, first: number): number | bigint {
   return source.bytes(1 << (form - 24)).reduce((sum, byte) => sum * 256 + byte, 0);
 }
 
-/** Refuses a document as soon as it has more characters than it may have bytes. */
+/** Refuses a document as soon as it is too large. */
 class Text {
-  readonly #pieces: string[] = [];
-  #length = 0;
+  readonly writer = new ByteWriter(64);
+  readonly #work: Work;
 
-  add(piece: string): void {
-    this.#length += piece.length;
-    if (this.#length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
-    this.#pieces.push(piece);
+  constructor(work: Work) {
+    this.#work = work;
+  }
+
+  /** A string must be ASCII. */
+  add(piece: string | Uint8Array): void {
+    this.#work.charge(piece.length);
+    if (this.writer.length + piece.length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
+    if (typeof piece === "string") this.writer.ascii(piece);
+    else this.writer.append(piece);
   }
 
   /** JSON has no NaN and no infinities. Redis reads them as null. */
   addNumber(value: JsonNumber): void {
     this.add(typeof value === "bigint" || Number.isFinite(value) ? formatNumber(value) : "null");
-  }
-
-  bytes(): Uint8Array {
-    return utf8(this.#pieces.join(""));
   }
 }

@@ -4,6 +4,7 @@
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { CommandError } from "../errors.ts";
 import { ArraySource, viewOf } from "./byte-source.ts";
 import { CHECKSUM_BYTES, crc64 } from "./crc64.ts";
@@ -34,11 +35,15 @@ export function* encodePayload(value: RdbValue, version: RdbVersion = 10): Gener
  * Passes the value of a payload to `take`, which must read all of it, and returns the result. Throws
  * `CommandError`, also for an `RdbError` of `take`.
  */
-export function decodePayload<Result>(payload: Uint8Array, take: (value: RdbValue) => Result): Result {
+export function decodePayload<Result>(
+  payload: Uint8Array,
+  take: (value: RdbValue) => Result,
+  work?: Work,
+): Result {
   const source = bodyOf(payload);
   if (source === undefined) throw new CommandError(BAD_FOOTER);
   try {
-    const value = readValue(new RdbInput(source, CALL_BYTES_MAX), source.byte(), isOfValkey(payload));
+    const value = readValue(new RdbInput(source, CALL_BYTES_MAX, work), source.byte(), isOfValkey(payload));
     const result = take(withExactLength(value));
     return source.remaining === 0 ? result : malformed("bytes follow the value");
   } catch (error) {

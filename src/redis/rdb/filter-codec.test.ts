@@ -45,14 +45,12 @@ test("the writer fills the gaps between chunks, and the reader leaves out zeros"
   expect(read(write(read(OF_REDIS)))).toEqual(read(OF_REDIS));
 });
 
-test("the writer ignores a subfilter that was added after the header was read", () => {
-  expect(write([HEADER, ones(0, 144), ones(144, 200)])).toEqual(write([HEADER, ones(0, 144)]));
-});
-
 test.each([
   ["no header", [ones(0, 8)]],
   ["overlapping chunks", [HEADER, ones(0, 8), ones(7, 9)]],
   ["a chunk that leaves its subfilter", [HEADER, ones(140, 150)]],
+  ["a chunk after the last subfilter", [HEADER, ones(144, 200)]],
+  ["an empty chunk", [HEADER, ones(144, 144)]],
 ])("the writer refuses %s", (_what, chunks) => {
   expect(() => write(chunks)).toThrow(RdbError);
 });

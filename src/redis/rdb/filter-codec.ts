@@ -24,7 +24,7 @@ import { equalBytes } from "../../lib/bytes.ts";
 import type { Resumable } from "../command.ts";
 import { CommandError } from "../errors.ts";
 import { viewOf } from "./byte-source.ts";
-import { RdbInput, writeUint64 } from "./primitives.ts";
+import { type RdbInput, writeUint64 } from "./primitives.ts";
 import { type FilterChunk, MODULE_TAG, malformed, RdbError, type RdbFilter } from "./value.ts";
 
 const ZEROS = new Uint8Array(GAP_BYTES_MAX);
@@ -41,15 +41,12 @@ export function readFilter(input: RdbInput, encoding: number): RdbFilter {
       "unsupported",
       `the Bloom filter has the encoding ${encoding}, which is not supported`,
     );
-  const { source } = input;
-  const ahead = new RdbInput(source.range(source.offset, source.offset + source.remaining), 0);
-  return { type: "bloom", elements: readChunks(input, readLayout(ahead, encoding)) };
+  return { type: "bloom", elements: readChunks(input, readLayout(input.ahead(), encoding)) };
 }
 
 function readLayout(input: RdbInput, encoding: number): Layout {
-  const tagged = (tag: number): RdbInput => (input.count() === tag ? input : malformed(BAD_LAYOUT));
-  const unsigned = (): number => tagged(MODULE_TAG.unsigned).count();
-  const double = (): number => viewOf(tagged(MODULE_TAG.double).source.bytes(8)).getFloat64(0, true);
+  const unsigned = (): number => input.tagged(MODULE_TAG.unsigned).count();
+  const double = (): number => viewOf(input.tagged(MODULE_TAG.double).source.bytes(8)).getFloat64(0, true);
   const total = unsigned();
   const count = unsigned();
   if (count > HALVINGS_MAX) malformed(BAD_LAYOUT);
@@ -65,11 +62,11 @@ function readLayout(input: RdbInput, encoding: number): Layout {
     };
     const bytes = unsigned() / 8;
     const power = unsigned();
-    if (tagged(MODULE_TAG.string).skipString() !== bytes) malformed(BAD_LAYOUT);
+    if (input.tagged(MODULE_TAG.string).skipString() !== bytes) malformed(BAD_LAYOUT);
     subfilters.push({ ...parameters, start, bytes, power, items: unsigned() });
     start += bytes;
   }
-  tagged(MODULE_TAG.end);
+  input.tagged(MODULE_TAG.end);
   const layout = validated({ options, expansion, subfilters });
   return layout !== undefined && totalOf(layout, "items") === total ? layout : malformed(BAD_LAYOUT);
 }
@@ -99,13 +96,15 @@ export class FilterWriter {
   #index = 0;
   #offset = 0;
 
-  /** Ignores the chunks of subfilters that the header lacks, because a filter may grow during an export. */
   *write(writer: ByteWriter, chunks: Iterable<FilterChunk>): Resumable {
     for (const chunk of chunks) {
       if (this.#layout === undefined) this.#begin(writer, layoutIn(chunk));
-      else if (startOf(chunk) < bytesOf(this.#layout)) {
-        expectInOrder(this.#layout, chunk, this.#offset);
-        yield* this.#fill(writer, startOf(chunk));
+      else {
+        const from = startOf(chunk);
+        const fits = ({ start, bytes }: Subfilter) => from >= start && chunk.iterator - 1 <= start + bytes;
+        if (from < this.#offset || chunk.data.length === 0 || !this.#layout.subfilters.some(fits))
+          malformed("a chunk of a Bloom filter has an invalid position");
+        yield* this.#fill(writer, from);
         this.#append(writer, chunk.data);
       }
       yield;
@@ -190,22 +189,17 @@ function* storedChunks(filter: BloomFilter): Generator<FilterChunk, void> {
     yield { iterator: chunk.end + 1, data: chunk.data };
 }
 
-/** Reads all of `value`, and returns a filter that is not saved yet. Throws `RdbError` if it is malformed. */
+/** Reads all of a result of `readFilter`, and returns a filter that is not saved yet. */
 export function buildFilter(
   transaction: Transaction,
   key: Uint8Array,
   value: RdbFilter,
   deadline: number,
 ): BloomFilter {
-  let filter: BloomFilter | undefined;
-  for (const chunk of value.elements) {
-    if (filter === undefined) filter = BloomFilter.create(transaction, key, layoutIn(chunk), deadline);
-    else {
-      expectInOrder(filter.layout, chunk, 0);
-      filter.writeChunk(startOf(chunk), chunk.data);
-    }
-  }
-  return filter ?? malformed(BAD_LAYOUT);
+  const chunks = Iterator.from(value.elements);
+  const filter = BloomFilter.create(transaction, key, layoutIn(chunks.next().value!), deadline);
+  for (const chunk of chunks) filter.writeChunk(startOf(chunk), chunk.data);
+  return filter;
 }
 
 function layoutIn({ iterator, data }: FilterChunk): Layout {
@@ -214,11 +208,4 @@ function layoutIn({ iterator, data }: FilterChunk): Layout {
 
 function startOf({ iterator, data }: FilterChunk): number {
   return iterator - 1 - data.length;
-}
-
-/** Throws unless the chunk lies within one subfilter, and does not begin before `offset`. */
-function expectInOrder({ subfilters }: Layout, chunk: FilterChunk, offset: number): void {
-  const from = startOf(chunk);
-  const fits = subfilters.some(({ start, bytes }) => from >= start && chunk.iterator - 1 <= start + bytes);
-  if (!fits || from < offset) malformed("a chunk of a Bloom filter has an invalid position");
 }

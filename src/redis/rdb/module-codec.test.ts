@@ -7,11 +7,12 @@ import {
   payloadOf,
 } from "../../../test/support/server/rdb-payloads.ts";
 import { DEPTH_MAX } from "../../data/json/text.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { CommandError } from "../errors.ts";
 import { decodePayload, encodePayload, resultOf } from "./dump-payload.ts";
-import { RDB_TYPE, type RdbDocument } from "./value.ts";
+import { RDB_TYPE, type RdbDocument, type RdbValue } from "./value.ts";
 
 const BAD_DATA = "ERR Bad data format";
 const TOO_LARGE = /^ERR cannot store the JSON document: .* at most \d+ bytes/;
@@ -125,4 +126,22 @@ test("damaged CBOR is refused, or is read as valid JSON", () => {
     const result = readCbor(valid.with(random.below(valid.length), random.below(256)));
     if (!result.startsWith("ERR ")) JSON.parse(result);
   }
+});
+
+test.each([
+  ["text", [documentId(3), 5, `[${"0,".repeat(100_000)}0]`, 0]],
+  [
+    "CBOR",
+    [documentId(4), 5, concatBytes([bytesOf("d840 5a 00030000"), new Uint8Array(0x30000), bytesOf("ff")]), 0],
+  ],
+  ["compressed text", [documentId(3), 5, compressedRun(200_000), 0]],
+] as const)("the work meter can abort the reading of %s", (_what, parts) => {
+  let charged = 0;
+  const charge = (bytes = 0): void => {
+    charged += bytes;
+    if (charged > 100_000) throw new Error("aborted");
+  };
+  const payload = payloadOf(RDB_TYPE.module, parts);
+  const take = (value: RdbValue): unknown => [...(value as RdbDocument).elements];
+  expect(() => decodePayload(payload, take, { ...UNMETERED, charge })).toThrow("aborted");
 });

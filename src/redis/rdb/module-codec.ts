@@ -6,10 +6,11 @@ import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { KEY_TYPE_ROWS, type ModuleType } from "../../../protocol/key-types.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
 import { DOCUMENT_BYTES_MAX, documentTooLarge, JsonError } from "../../data/json/text.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { textOfCbor } from "./document-cbor.ts";
 import { readFilter } from "./filter-codec.ts";
-import { RdbInput, writeString, writeUint64 } from "./primitives.ts";
-import { MODULE_TAG, malformed, type RdbDocument, RdbError, type RdbFilter } from "./value.ts";
+import { type RdbInput, writeString, writeUint64 } from "./primitives.ts";
+import { MODULE_TAG, type RdbDocument, RdbError, type RdbFilter } from "./value.ts";
 
 const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 /** Encoding 3 of a document is its text, which Redis and Valkey both read. */
@@ -52,10 +53,10 @@ export function writeDocumentItems(writer: ByteWriter, text: Uint8Array): void {
  * A document whose text is not checked yet. The iteration calls `textOf`, and throws `RdbError` if the result
  * is not valid JSON within the limits.
  */
-export function uncheckedDocument(textOf: () => Uint8Array): RdbDocument {
+export function uncheckedDocument(textOf: () => Uint8Array, work?: Work): RdbDocument {
   function* elements(): Generator<Uint8Array, void> {
     try {
-      yield normalizeJson(textOf());
+      yield normalizeJson(textOf(), work);
     } catch (error) {
       throw error instanceof JsonError ? refusalOf(error) : error;
     }
@@ -70,17 +71,14 @@ function readDocument(input: RdbInput, encoding: number): RdbDocument {
       "unsupported",
       `the JSON document has the encoding ${encoding}, which is not supported`,
     );
-  const tagged = (tag: number): RdbInput =>
-    input.count() === tag ? input : malformed("a JSON document has an unexpected item");
-  const { source } = tagged(MODULE_TAG.string);
-  const ahead = new RdbInput(source.range(source.offset, source.offset + source.remaining), 0);
-  if (ahead.skipString() > ENCODED_BYTES_MAX) throw refusalOf(documentTooLarge());
+  if (input.tagged(MODULE_TAG.string).ahead().skipString() > ENCODED_BYTES_MAX)
+    throw refusalOf(documentTooLarge());
   const bytes = input.string();
   // Encoding 2 may also name the document's place in a search index, with two strings.
-  if (encoding === 2 && tagged(MODULE_TAG.unsigned).count() > 0)
-    for (let i = 0; i < 2; i++) tagged(MODULE_TAG.string).skipString();
-  tagged(MODULE_TAG.end);
-  return uncheckedDocument(() => (encoding === 4 ? textOfCbor(bytes) : bytes));
+  if (encoding === 2 && input.tagged(MODULE_TAG.unsigned).count() > 0)
+    for (let i = 0; i < 2; i++) input.tagged(MODULE_TAG.string).skipString();
+  input.tagged(MODULE_TAG.end);
+  return uncheckedDocument(() => (encoding === 4 ? textOfCbor(bytes, input.work) : bytes), input.work);
 }
 
 /** Another server may have other limits, so such a document is no sign of a damaged file. */

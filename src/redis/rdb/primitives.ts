@@ -10,6 +10,7 @@
  */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { formatInt64, parseInt64 } from "../../data/integer.ts";
+import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { type ByteSource, readSigned, viewOf } from "./byte-source.ts";
 import { decompress, decompressInParts, LZF_RATIO_MAX } from "./lzf.ts";
 import { malformed, RdbError } from "./value.ts";
@@ -23,13 +24,27 @@ const IMPOSSIBLE_LENGTH = "a compressed string declares an impossible length";
 /** Reads the parts of one value. Its methods throw `RdbError`. */
 export class RdbInput {
   readonly source: ByteSource;
+  /** A node meters the decoding of a payload, because a short one may expand to megabytes. */
+  readonly work: Work;
   readonly #expandedBytesMax: number;
   #expandedBytes = 0;
 
   /** `expandedBytesMax` limits the total size of the strings that are decompressed. */
-  constructor(source: ByteSource, expandedBytesMax: number) {
+  constructor(source: ByteSource, expandedBytesMax: number, work = UNMETERED) {
     this.source = source;
+    this.work = work;
     this.#expandedBytesMax = expandedBytesMax;
+  }
+
+  /** Another input at the same position, which can only skip strings that are compressed. */
+  ahead(): RdbInput {
+    const { source } = this;
+    return new RdbInput(source.range(source.offset, source.offset + source.remaining), 0);
+  }
+
+  /** Reads the tag that precedes an item of a module. */
+  tagged(tag: number): this {
+    return this.count() === tag ? this : malformed("the value of a module has an unexpected item");
   }
 
   uint64(): bigint {
@@ -95,6 +110,7 @@ export class RdbInput {
     if (this.#expandedBytes > this.#expandedBytesMax) {
       throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
     }
+    this.work.charge(length);
   }
 
   #integer(first: number): number | bigint {
