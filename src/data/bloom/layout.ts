@@ -39,6 +39,14 @@ export interface FilterSettings {
   readonly isScaling: boolean;
 }
 
+/** Those of Redis, unless its configuration changes them. */
+export const DEFAULT_SETTINGS: FilterSettings = {
+  capacity: 100,
+  errorRate: 0.01,
+  expansion: 2,
+  isScaling: true,
+};
+
 /** Every new filter has the first two options. A filter from an old version of RedisBloom may lack them. */
 export const OPTION = { exactSize: 1, wideHash: 4, nonScaling: 8 } as const;
 const ALL_OPTIONS = OPTION.exactSize | OPTION.wideHash | OPTION.nonScaling;

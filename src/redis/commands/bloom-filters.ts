@@ -2,6 +2,7 @@
 import { type AddResult, BloomFilter } from "../../data/bloom/filter.ts";
 import {
   bytesOf,
+  DEFAULT_SETTINGS,
   decodeLayout,
   encodeLayout,
   type FilterSettings,
@@ -21,7 +22,6 @@ import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
 
-const DEFAULTS: FilterSettings = { capacity: 100, errorRate: 0.01, expansion: 2, isScaling: true };
 const CAPACITY_MAX = 2 ** 30;
 const EXPANSION_MAX = 32_768;
 /** A higher error rate is lowered to this one. */
@@ -68,7 +68,7 @@ const ROWS: readonly CollectionRow[] = [
     summary: "Adds an item to a Bloom filter, and returns whether it is new.",
     syntax: "key item",
     execute: (transaction, args, reply, environment) => {
-      const [result] = addItems(transaction, args, { first: 2, settings: DEFAULTS }, environment);
+      const [result] = addItems(transaction, args, { first: 2, settings: DEFAULT_SETTINGS }, environment);
       const error = ADD_ERRORS[result!];
       if (error !== undefined) throw new CommandError(error);
       reply.boolean(result === "added");
@@ -82,7 +82,7 @@ const ROWS: readonly CollectionRow[] = [
     summary: "Adds items to a Bloom filter, and returns for each whether it is new.",
     syntax: "key item ...",
     howToDivide: IN_BATCHES,
-    execute: inserting(() => ({ first: 2, settings: DEFAULTS })),
+    execute: inserting(() => ({ first: 2, settings: DEFAULT_SETTINGS })),
   },
   {
     name: "bf.insert",
@@ -264,7 +264,7 @@ function parseReserve(args: Arguments): FilterSettings {
   );
   const options = args.slice(4).map(optionName);
   const isScaling = !options.includes("NONSCALING");
-  if (!options.includes("EXPANSION")) return { ...DEFAULTS, errorRate, capacity, isScaling };
+  if (!options.includes("EXPANSION")) return { ...DEFAULT_SETTINGS, errorRate, capacity, isScaling };
   const argument = args[5 + options.indexOf("EXPANSION")] ?? fail("ERR no expansion");
   const expansion = parseCount(argument) ?? fail("ERR bad expansion");
   if (expansion !== 0 && !isScaling) fail("Nonscaling filters cannot expand");
@@ -275,7 +275,7 @@ function parseReserve(args: Arguments): FilterSettings {
 
 /** As in Redis, the first letters of an option identify it. */
 function parseInsert(args: Arguments): Insertion {
-  let { capacity, errorRate, expansion, isScaling } = DEFAULTS;
+  let { capacity, errorRate, expansion, isScaling } = DEFAULT_SETTINGS;
   let mayCreate = true;
   let at = 2;
   const next = (): Uint8Array => args[at++] ?? fail(wrongArity("bf.insert"));

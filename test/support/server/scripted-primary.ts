@@ -8,14 +8,15 @@ import { freePorts } from "../free-port.ts";
 
 const REPLICATION_ID = "7".repeat(40);
 
-/** Sends each replica the snapshot, and then the commands. */
+/** Sends each replica the snapshot, and then the commands. Without `settings`, it denies CONFIG GET. */
 export function scriptedPrimary(
   snapshot: Uint8Array,
   commands: readonly (readonly CommandArgument[])[],
+  settings?: Readonly<Record<string, string>>,
 ): Disposable & { readonly url: string } {
-  const stream = Buffer.concat(
-    commands.flatMap((args) => [Buffer.from(`*${args.length}\r\n`), ...args.map(bulk)]),
-  );
+  const stream = Buffer.concat(commands.map(array));
+  const config =
+    settings === undefined ? "-NOPERM no permission\r\n" : array(Object.entries(settings).flat());
   const info = `redis_version:8.8.0\r\nmaster_replid:${REPLICATION_ID}\r\nmaster_repl_offset:${stream.length}\r\n`;
   const start = Buffer.from(`+FULLRESYNC ${REPLICATION_ID} 0\r\n$${snapshot.length}\r\n`);
   const server = createServer((socket) => {
@@ -26,6 +27,7 @@ export function scriptedPrimary(
       for (let args = reader.next(); args !== undefined; args = reader.next()) {
         const [name, option] = args.map((word) => fromUtf8(word));
         if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));
+        else if (name === "CONFIG") socket.write(config);
         else if (option !== "ACK") socket.write(name === "INFO" ? bulk(info) : "+OK\r\n");
       }
     });
@@ -33,6 +35,10 @@ export function scriptedPrimary(
   const [port] = freePorts(1);
   server.listen(port, "127.0.0.1");
   return { url: `redis://127.0.0.1:${port}`, [Symbol.dispose]: () => void server.close() };
+}
+
+function array(words: readonly CommandArgument[]): Buffer {
+  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...words.map(bulk)]);
 }
 
 function bulk(word: CommandArgument): Buffer {

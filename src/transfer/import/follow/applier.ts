@@ -10,6 +10,7 @@ import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
+import { withFilterDefaults } from "./filter-defaults.ts";
 import { possibleDifference } from "./hidden-changes.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
@@ -137,7 +138,7 @@ export class Applier {
     const outcome = await this.#target.apply({
       database,
       key,
-      commands,
+      commands: commands.map((args) => withFilterDefaults(args, this.#source.filterDefaults)),
       applied: units.flatMap(rangesOf),
       isDivisible,
     });

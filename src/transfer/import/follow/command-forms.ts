@@ -7,15 +7,22 @@ import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 import { inPieces, restoring } from "./value-commands.ts";
 
-/** The commands that can be divided: the number of words before their items, and that of each item. */
-const DIVISIBLE = new Map<string, readonly [head: number, step: number]>([
+/** An item changes up to a page for each of its bits, so a filter takes few items at a time. */
+const FILTER_ITEMS_MAX = 500;
+/**
+ * The commands that can be divided: the number of words before their items, that of each item, and a lower
+ * limit of items than the usual one.
+ */
+const DIVISIBLE = new Map<string, readonly [head: number, step: number, itemsMax?: number]>([
   ...["DEL", "UNLINK"].map((name) => [name, [1, 1]] as const),
-  ...["SADD", "SREM", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "HDEL", "ZREM", "PFADD", "BF.MADD"].map(
+  ...["SADD", "SREM", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "HDEL", "ZREM", "PFADD"].map(
     (name) => [name, [2, 1]] as const,
   ),
   ...["HSET", "HMSET", "ZADD"].map((name) => [name, [2, 2]] as const),
   ["MSET", [1, 2]],
-  ["BF.INSERT", [3, 1]],
+  ["JSON.MSET", [1, 3]],
+  ["BF.MADD", [2, 1, FILTER_ITEMS_MAX]],
+  ["BF.INSERT", [3, 1, FILTER_ITEMS_MAX]],
 ]);
 const ZADD_OPTIONS = ["NX", "XX", "GT", "LT", "CH", "INCR"];
 const TRIMMING_FLAGS = ["NOMKSTREAM", "DELREF", "ACKED"];
@@ -123,12 +130,12 @@ function smallerChunks([name, key, iterator, data]: Words): readonly Words[] {
 function divided(name: string, args: Words): readonly Words[] {
   const shape = DIVISIBLE.get(name);
   if (shape === undefined) return [args];
+  let [head, step, itemsMax] = shape;
   if (
-    args.length <= WHOLE_ARGUMENTS_MAX &&
+    args.length <= (itemsMax ?? WHOLE_ARGUMENTS_MAX) &&
     args.reduce((sum, { length }) => sum + length, 0) <= WHOLE_BYTES_MAX
   )
     return [args];
-  let [head, step] = shape;
   while (name === "ZADD" && ZADD_OPTIONS.includes(upper(args[head]))) head++;
   while (name === "BF.INSERT" && head < args.length && upper(args[head - 1]) !== "ITEMS") head++;
   if (head >= args.length) return [args];
@@ -136,5 +143,5 @@ function divided(name: string, args: Words): readonly Words[] {
     { length: Math.ceil((args.length - head) / step) },
     (_, item) => head + item * step,
   );
-  return [...inPieces(args.slice(0, head), starts, (start) => args.slice(start, start + step))];
+  return [...inPieces(args.slice(0, head), starts, (start) => args.slice(start, start + step), itemsMax)];
 }

@@ -11,6 +11,7 @@ import {
   type ServerFacts,
 } from "../redis/redis-server.ts";
 import type { Connect } from "../redis/server-source.ts";
+import { type FilterDefaults, filterDefaultsOf } from "./filter-defaults.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
 
@@ -27,13 +28,22 @@ export class Source {
   readonly name: string;
   /** Identifies the division of the hash slots, which a failover keeps. Empty for a single server. */
   readonly layout: string;
+  /** As of the start of the run. */
+  readonly filterDefaults: FilterDefaults;
   readonly #clock: Clock;
   readonly #address: Address;
   readonly #connect: Connect;
   /** In the order of their hash slots. */
   readonly #primaries: Primary[];
 
-  private constructor(clock: Clock, address: Address, connect: Connect, layout: ClusterLayout | undefined) {
+  private constructor(
+    clock: Clock,
+    address: Address,
+    connect: Connect,
+    layout: ClusterLayout | undefined,
+    filterDefaults: FilterDefaults,
+  ) {
+    this.filterDefaults = filterDefaults;
     this.name = formatAddress(address);
     this.layout = layout === undefined ? "" : divisionOf(layout);
     this.#clock = clock;
@@ -44,12 +54,8 @@ export class Source {
 
   static async open(clock: Clock, address: Address, connect: Connect): Promise<Source> {
     using link = await connect(address);
-    return new Source(
-      clock,
-      address,
-      connect,
-      (await factsOf(link)).isCluster ? await layoutOf(link, address.host) : undefined,
-    );
+    const layout = (await factsOf(link)).isCluster ? await layoutOf(link, address.host) : undefined;
+    return new Source(clock, address, connect, layout, await filterDefaultsOf(link));
   }
 
   get isCluster(): boolean {

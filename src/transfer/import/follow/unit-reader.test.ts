@@ -185,3 +185,14 @@ test("a damaged stream gives the units before the damage, and then units or a Jo
   }
   expect(refusals).toBeGreaterThan(300);
 });
+
+test("many items for a filter, and many documents, are divided into commands that the target can take", () => {
+  const lengths = (...words: string[]): number[] =>
+    new UnitReader(0, START, findKeys)
+      .read(streamOf([words]), RECEIVED_MS)
+      .flatMap(({ writes }) => writes.map(({ args }) => args.length));
+  const items = Array<string>(1200).fill("a");
+  expect(lengths("BF.MADD", "key", ...items)).toEqual([502, 502, 202]);
+  expect(lengths("BF.INSERT", "key", "CAPACITY", "9", "ITEMS", ...items)).toEqual([505, 505, 205]);
+  expect(lengths("JSON.MSET", ...Array<string[]>(2001).fill(["key", "$", "1"]).flat())).toEqual([6001, 4]);
+});

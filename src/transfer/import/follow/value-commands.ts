@@ -66,6 +66,7 @@ export function* inPieces<Item>(
   head: Words,
   items: Iterable<Item>,
   wordsOfItem: (item: Item) => Words,
+  itemsMax = PIECE_ITEMS,
 ): Generator<Words, void> {
   let args = [...head];
   let count = 0;
@@ -75,7 +76,7 @@ export function* inPieces<Item>(
       args.push(word);
       bytes += word.length;
     }
-    if (++count < PIECE_ITEMS && bytes < PIECE_BYTES) continue;
+    if (++count < itemsMax && bytes < PIECE_BYTES) continue;
     yield args;
     args = [...head];
     count = 0;

@@ -149,7 +149,7 @@ export function accepted(link: RedisLink, command: string, reply: RedisReply): R
 }
 
 /** RESP2 sends a map as a list of names and values. */
-function fieldOf(link: RedisLink, map: RedisReply, name: string): RedisReply | undefined {
+export function fieldOf(link: RedisLink, map: RedisReply, name: string): RedisReply | undefined {
   const fields = listOf(link, map);
   return fields.find((_, at) => at % 2 === 1 && textOf(link, fields[at - 1]) === name);
 }

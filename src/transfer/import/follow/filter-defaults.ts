@@ -1,0 +1,43 @@
+/**
+ * Redis propagates the commands of Bloom filters without the settings that they take from its configuration.
+ * With other settings, a filter of the copy could be full where that of the source still takes items.
+ */
+import { DEFAULT_SETTINGS } from "../../../data/bloom/layout.ts";
+import type { RedisLink } from "../redis/redis-link.ts";
+import { fieldOf, textOf } from "../redis/redis-server.ts";
+import { upper, type Words, wordsOf } from "./units.ts";
+
+/** For each setting of Redis: the option of BF.INSERT, and its default in the target. */
+const SETTINGS = [
+  ["bf-initial-size", "CAPACITY", DEFAULT_SETTINGS.capacity],
+  ["bf-error-rate", "ERROR", DEFAULT_SETTINGS.errorRate],
+  ["bf-expansion-factor", "EXPANSION", DEFAULT_SETTINGS.expansion],
+] as const;
+
+/** The source's settings that differ from those of the target, by their option. */
+export type FilterDefaults = ReadonlyMap<string, string>;
+
+/** The result is empty if the source denies CONFIG GET. */
+export async function filterDefaultsOf(link: RedisLink): Promise<FilterDefaults> {
+  const reply = await link.call("CONFIG", "GET", "bf-*");
+  const defaults = new Map<string, string>();
+  for (const [name, option, own] of Array.isArray(reply) ? SETTINGS : []) {
+    const value = textOf(link, fieldOf(link, reply, name) ?? `${own}`);
+    if (Number(value) !== own) defaults.set(option, value);
+  }
+  return defaults;
+}
+
+/** Adds the settings to a command that may create a filter. The command's own options take precedence. */
+export function withFilterDefaults(args: Words, defaults: FilterDefaults): Words {
+  if (defaults.size === 0) return args;
+  const name = upper(args[0]);
+  const expansion = defaults.get("EXPANSION");
+  if (name === "BF.RESERVE" && args.length === 4 && expansion !== undefined)
+    return args.concat(wordsOf("EXPANSION", expansion));
+  if (!["BF.ADD", "BF.MADD", "BF.INSERT"].includes(name)) return args;
+  const head = wordsOf("BF.INSERT", args[1]!, ...[...defaults].flat());
+  // With this setting, Redis ignores the option EXPANSION.
+  if (expansion === "0") head.push(...wordsOf("NONSCALING"));
+  return head.concat(name === "BF.INSERT" ? [] : wordsOf("ITEMS"), args.slice(2));
+}
