@@ -5,9 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { type Client, type CommandArgument, connect } from "../../src/client/client.ts";
+import { DEFAULT_SETTINGS, encodeLayout, newLayout } from "../../src/data/bloom/layout.ts";
 import { DOCUMENT_BYTES_MAX } from "../../src/data/json/text.ts";
+import type { FileHandle } from "../../src/env/env.ts";
 import { exportFile } from "../../src/transfer/export/export.ts";
 import { EXPORT_FORMATS } from "../../src/transfer/export/formats.ts";
+import { RdbOutput } from "../../src/transfer/export/rdb-output.ts";
 import { followRedis } from "../../src/transfer/import/follow/follow.ts";
 import { IMPORT_FORMATS } from "../../src/transfer/import/formats.ts";
 import { type ImportOptions, importItems } from "../../src/transfer/import/import.ts";
@@ -59,8 +62,13 @@ function fileOf(...lines: string[]): string {
   return path;
 }
 
-async function followed(client: Client, snapshot: string, stream: CommandArgument[][]): Promise<void> {
-  using primary = scriptedPrimary(readFileSync(snapshot), stream);
+async function followed(
+  client: Client,
+  snapshot: string,
+  stream: CommandArgument[][],
+  settings?: Record<string, string>,
+): Promise<void> {
+  using primary = scriptedPrimary(readFileSync(snapshot), stream, settings);
   const job = testJob();
   await followRedis(job, client, primary.url, {
     ...SERVER,
@@ -155,6 +163,7 @@ test.each(["changing.jsonl", "changing.rdb"])(
     const { client } = node;
     for (const key of ["grows", "deleted"])
       await client.command(["BF.INSERT", key, "CAPACITY", 2, "ITEMS", "a"]);
+    await client.command(["ACL", "SETUSER", "default", "-dump"]);
     const send = client.commandBytes.bind(client);
     const changing = spyOn(client, "commandBytes").mockImplementation(async (command) => {
       const [word, key, iterator] = command;
@@ -171,6 +180,95 @@ test.each(["changing.jsonl", "changing.rdb"])(
     expect([await imported(client, path), await imported(client, empty)]).toEqual([[], []]);
     expect(await client.command<string[]>(["KEYS", "*"])).toEqual(["grows"]);
     expect(await client.command<boolean>(["BF.EXISTS", "grows", "a"])).toBe(true);
+  },
+);
+
+test("an export reads a small filter at one moment, and skips a large one that is replaced meanwhile", async () => {
+  await using node = await startNode();
+  const { client } = node;
+  for (const [key, capacity] of Object.entries({ small: 100, large: 10_000_000 })) {
+    await client.command(["BF.INSERT", `{${key}}`, "CAPACITY", capacity, "ITEMS", "old"]);
+    await client.command(["BF.INSERT", `next{${key}}`, "CAPACITY", capacity, "ITEMS", "new", "newer"]);
+  }
+  const send = client.commandBytes.bind(client);
+  const rotating = spyOn(client, "commandBytes").mockImplementation(async (command) => {
+    const key =
+      command[0] === "BF.SCANDUMP" && Number(command[2]) > 1 && Buffer.from(command[1] as Uint8Array);
+    if (key && (await client.exists(`next${key}`))) await send(["RENAME", `next${key}`, key]);
+    return send(command);
+  });
+  const job = testJob();
+  const path = join(directory, "rotated.jsonl");
+  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(path))!;
+  await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: Buffer.from("{") });
+  rotating.mockRestore();
+  expect(job.warnings).toEqual(['skipped key "{large}": the filter was replaced while it was read']);
+  expect(await client.exists("next{small}")).toBe(true);
+  await client.command(["FLUSHALL"]);
+  await imported(client, path);
+  expect(await client.command<string[]>(["KEYS", "*"])).toEqual(["{small}"]);
+  expect(await client.command<boolean>(["BF.EXISTS", "{small}", "old"])).toBe(true);
+});
+
+test("an RDB export can be interrupted while it writes the zeros of a filter", async () => {
+  const job = testJob();
+  let writes = 0;
+  const write = (): void => {
+    writes++;
+    job.stop.abort(new Error("interrupted"));
+  };
+  const output = new RdbOutput({ write, truncate: () => {} } as Partial<FileHandle> as FileHandle, job);
+  const data = encodeLayout(newLayout({ ...DEFAULT_SETTINGS, capacity: 100_000_000 })!);
+  const value = { type: "bloom", elements: [{ iterator: 1, data }] } as const;
+  const item = { kind: "key", keyspace: undefined, key: data, value, expiresAtMs: undefined } as const;
+  await expect(output.write(item)).rejects.toThrow("interrupted");
+  expect(writes).toBe(1);
+});
+
+test.each(["4", "0"])(
+  "import --follow creates filters with the source's defaults, such as expansion %s",
+  async (expansion) => {
+    await using copy = await startNode();
+    const items = Array.from({ length: 150 }, (_, at) => `item ${at}`);
+    const stream = [
+      ["BF.ADD", "added", "a"],
+      ["BF.MADD", "many", ...items],
+      ["BF.INSERT", "fixed", "NONSCALING", "ITEMS", ...items],
+      ["BF.INSERT", "inserted", "CAPACITY", 50, "ERROR", 0.1, "EXPANSION", 3, "ITEMS", "a"],
+      ["BF.RESERVE", "reserved", 0.1, 50],
+    ];
+    const settings = {
+      "bf-initial-size": "1000",
+      "bf-error-rate": "0.001",
+      "bf-expansion-factor": expansion,
+    };
+    await followed(copy.client, await exported(copy.client, "empty.rdb"), stream, settings);
+    expect(await copy.client.command<boolean[]>(["BF.MEXISTS", "fixed", ...items])).not.toContain(false);
+    const found = [];
+    for (const [, key] of stream) {
+      const [capacity, size, , , rate] = Object.values(
+        await copy.client.command<Record<string, number | null>>(["BF.INFO", key!]),
+      );
+      found.push([capacity, size, rate]);
+    }
+    // RedisBloom 8.8.0 reports these figures.
+    expect(found).toEqual(
+      expansion === "0"
+        ? [
+            [1000, 1896, null],
+            [1000, 1896, null],
+            [1000, 1896, null],
+            [50, 128, null],
+            [50, 128, null],
+          ]
+        : [
+            [1000, 2080, 4],
+            [1000, 2080, 4],
+            [1000, 1896, null],
+            [50, 136, 3],
+            [50, 136, 4],
+          ],
+    );
   },
 );
 

@@ -4,7 +4,7 @@
  */
 import { formatId } from "../../data/stream/id.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
-import type { RdbStreamState } from "../../redis/rdb/value.ts";
+import type { FilterChunk, RdbStreamState } from "../../redis/rdb/value.ts";
 import { Vanished } from "../../transfer/export/read-collection.ts";
 import { type KeyspaceReading, readKeys } from "../../transfer/export/read-keys.ts";
 import { AllFieldsExpired, withLiveFields } from "../../transfer/import/live-fields.ts";
@@ -90,7 +90,8 @@ async function fingerprintOf(
   try {
     for await (last of withLiveFields(value, nowMs, true)) {
       for (const element of last.elements) {
-        add([last.type, last.type === "list" ? index++ : undefined, ...partsOfElement(element)]);
+        if ("data" in element) sum[0]! += sumOfChunk(element);
+        else add([last.type, last.type === "list" ? index++ : undefined, ...partsOfElement(element)]);
         const turn = checkpoint();
         if (turn !== undefined) await turn;
       }
@@ -104,10 +105,23 @@ async function fingerprintOf(
   return new Uint8Array(sum.buffer);
 }
 
-function partsOfElement(element: ElementOf<Collection>): readonly Part[] {
+/**
+ * DUMP and BF.SCANDUMP cut a filter at different places, and leave out different zeros. So each byte is a
+ * term of its own, with a weight that depends on its position.
+ */
+function sumOfChunk({ iterator, data }: FilterChunk): bigint {
+  // With weights of 24 bits, the sum of a chunk of 1 MiB is exact.
+  let sum = 0;
+  for (let at = 0, position = iterator - data.length; at < data.length; at++, position++) {
+    const mixed = Math.imul(position, 0x9e3779b1);
+    sum += data[at]! * ((Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) >>> 8) | 1);
+  }
+  return BigInt(sum);
+}
+
+function partsOfElement(element: Exclude<ElementOf<Collection>, FilterChunk>): readonly Part[] {
   if (element instanceof Uint8Array) return [element];
   if ("member" in element) return [element.member, scoreText(element.score)];
-  if ("data" in element) return [element.iterator, element.data];
   return "fields" in element
     ? [formatId(element.id), ...element.fields]
     : [element[0], element[1], element[2]];

@@ -31,6 +31,7 @@ export class RdbOutput implements Output {
   readonly #file: FileHandle;
   readonly #job: Job;
   readonly #buffer = new ByteWriter(2 * BUFFER_BYTES);
+  readonly #checkpoint: () => Promise<void> | undefined;
   #flushedBytes = 0;
   #version: number = VERSION;
   #keyspace: string | undefined;
@@ -38,6 +39,7 @@ export class RdbOutput implements Output {
   constructor(file: FileHandle, job: Job) {
     this.#file = file;
     this.#job = job;
+    this.#checkpoint = checkpoints(job);
     this.#buffer.ascii(headerOf(VERSION));
   }
 
@@ -74,7 +76,6 @@ export class RdbOutput implements Output {
    */
   async finish(): Promise<void> {
     const { progress } = this.#job;
-    const checkpoint = checkpoints(this.#job);
     this.#buffer.u8(OPCODE.end);
     this.#flush();
     if (this.#version !== VERSION) {
@@ -89,7 +90,7 @@ export class RdbOutput implements Output {
     let next = resumable.next();
     for (; !next.done; next = resumable.next()) {
       progress.advance(next.value);
-      await checkpoint();
+      await this.#checkpoint();
     }
     writeLittleEndian(this.#buffer, next.value, CHECKSUM_BYTES);
     this.#flush();
@@ -140,10 +141,10 @@ export class RdbOutput implements Output {
           if (collection.hasCount) writeWideCount(this.#buffer, 0);
         }
         last = part;
-        this.#drain(collection.writeElements(this.#buffer, part));
+        await this.#drain(collection.writeElements(this.#buffer, part));
       }
       assert(collection !== undefined && last !== undefined, "cannot write a collection without parts");
-      this.#drain(collection.writeEnd(this.#buffer, last, VERSION));
+      await this.#drain(collection.writeEnd(this.#buffer, last, VERSION));
     } catch (error) {
       this.#truncate(start);
       throw error;
@@ -162,9 +163,16 @@ export class RdbOutput implements Output {
     else this.#buffer.view().set(count.view(), countPosition - this.#flushedBytes);
   }
 
-  /** Runs a function that writes into the buffer, and flushes the buffer whenever it is full. */
-  #drain(writing: Resumable): void {
-    for (const _ of writing) if (this.#buffer.length >= BUFFER_BYTES) this.#flush();
+  /**
+   * Runs a function that writes into the buffer, and flushes the buffer whenever it is full. One part of a
+   * filter may stand for gigabytes of zeros.
+   */
+  async #drain(writing: Resumable): Promise<void> {
+    for (const _ of writing) {
+      if (this.#buffer.length < BUFFER_BYTES) continue;
+      this.#flush();
+      await this.#checkpoint();
+    }
   }
 
   #position(): number {

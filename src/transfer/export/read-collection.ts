@@ -48,8 +48,7 @@ export async function readCollection(
         pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
     },
   });
-  // A filter stores no zeros, so its size does not tell that of its payload.
-  if (bytes > DUMPED_BYTES_MAX || type === "bloom") return inPages();
+  if (bytes > DUMPED_BYTES_MAX) return inPages();
   let payload: Uint8Array | null;
   try {
     payload = await retrying(job, () => client.commandBytes<Uint8Array | null>(["DUMP", key]));
@@ -111,13 +110,23 @@ async function documentOf(run: Run, key: Uint8Array): Promise<Page> {
   return { type: "json", elements: [text] };
 }
 
-/** Leaves out the subfilters that are added meanwhile, because the header lacks them. */
+/**
+ * Leaves out the subfilters that are added meanwhile, because the header lacks them. The chunks of two
+ * filters would together lose the items of both. A filter never clears a bit, so its first bits show whether
+ * it was replaced.
+ */
 async function* filterPages(run: Run, key: Uint8Array): AsyncGenerator<Page, void> {
   const next = (iterator: number) => run<[number, Uint8Array]>("BF.SCANDUMP", key, iterator);
+  const [firstEnd, firstBits] = await next(1);
   let [iterator, data] = await next(0);
   const last = 1 + bytesOf(decodeLayout(data)!);
   for (; iterator !== 0 && iterator <= last; [iterator, data] = await next(iterator))
     yield { type: "bloom", elements: [{ iterator, data }] };
+  if (firstEnd === 0) return;
+  const start = firstEnd - firstBits.length;
+  const [end, bits] = await next(start);
+  if (end - bits.length !== start || firstBits.some((byte, at) => (byte & (bits[at] ?? 0)) !== byte))
+    throw new Refusal("the filter was replaced while it was read");
 }
 
 async function* listPages(

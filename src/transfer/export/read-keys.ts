@@ -22,7 +22,7 @@ const SIBLINGS_PAGE_KEYS = 64;
 export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyItem[], void> {
   const pageKeys = hasSiblings(reading) ? SIBLINGS_PAGE_KEYS : PAGE_KEYS;
   for await (const page of scanPages(reading, pageKeys)) {
-    const sizes = await settled(page.map(({ key, type }) => (type === undefined ? 0 : sizeOf(reading, key))));
+    const sizes = await settled(page.map((entry) => (entry.type === undefined ? 0 : sizeOf(reading, entry))));
     for (let from = 0, to = 0; from < page.length; from = to) {
       for (let bytes = 0; to < page.length && bytes < PAGE_BYTES; to++)
         bytes += Math.min(sizes[to]!, DUMPED_BYTES_MAX);
@@ -38,9 +38,12 @@ export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyIte
 }
 
 /** Without the permission to ask, every collection counts as large. */
-async function sizeOf({ job, client }: KeyspaceReading, key: Uint8Array): Promise<number> {
+async function sizeOf({ job, client }: KeyspaceReading, { key, type }: KeyValue): Promise<number> {
+  // The payload of a filter has the zeros that are not stored.
+  const command = type === "bloom" ? ["BF.INFO", key, "SIZE"] : ["MEMORY", "USAGE", key];
   try {
-    return (await retrying(job, () => client.command<number | null>(["MEMORY", "USAGE", key]))) ?? 0;
+    const reply = await retrying(job, () => client.command<{ Size: number } | number | null>(command));
+    return typeof reply === "number" ? reply : (reply?.Size ?? 0);
   } catch (error) {
     if (!isRejection(error)) throw error;
     return DUMPED_BYTES_MAX + 1;
