@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { createClient } from "redis";
 import { withCluster } from "../support/cluster.ts";
 import { eventually, within } from "../support/eventually.ts";
+import { pace } from "../support/pace.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
@@ -26,7 +27,7 @@ test("the death and return of the leader lose no invalidation and no notificatio
           const block = writer.multi().incr(`n${id}`).pSetEx(`brief${count++}`, 200, "1");
           await block.exec().catch(() => {});
           await cached.get(`n${id}`).catch(() => {});
-          await Bun.sleep(20);
+          await pace(20);
         }
       });
       await eventually("keys expire", 10_000, () => events.some((event) => event.startsWith("expired")));

@@ -12,6 +12,7 @@ import { ROOT } from "../house/source-files.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
+import { pace } from "../support/pace.ts";
 import { testSeed } from "../support/seed.ts";
 
 const WAIT_MS = 20_000;
@@ -64,7 +65,7 @@ class Teller {
       await Promise.allSettled([
         random.below(4) === 0 ? store.delete(key) : store.put(key, `${this.acknowledged}`, { ttlMs }),
       ]);
-      await Bun.sleep(random.below(40));
+      await pace(random.below(40));
     }
   }
 

@@ -12,6 +12,7 @@ import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import type { NodeProcess } from "../support/node-process.ts";
+import { pace } from "../support/pace.ts";
 import { testSeed } from "../support/seed.ts";
 import { startWorkload } from "../support/workload.ts";
 
@@ -260,7 +261,7 @@ class Counter {
         expect(await this.#answer(`SET ${key}`, () => this.#client.set(key, String(number)))).toBe("OK");
         this.#acknowledged.set(key, number);
         await this.#check(key);
-        await Bun.sleep(PAUSE_MS);
+        await pace(PAUSE_MS);
       }
     }
   }

@@ -6,6 +6,7 @@ import type { Client } from "../../src/client/client.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
+import { pace } from "../support/pace.ts";
 
 const KEYS = keyOfEachShard(64, "key");
 const WAIT_MS = 90_000;
@@ -43,7 +44,7 @@ async function count(client: Client, isDone: () => boolean): Promise<void> {
     for (const key of KEYS) {
       expect(await client.getText(key)).toBe(round === 0 ? undefined : String(round - 1));
       await client.put(key, String(round));
-      if (!isDone()) await Bun.sleep(PAUSE_MS);
+      if (!isDone()) await pace(PAUSE_MS);
     }
   }
 }

@@ -12,6 +12,7 @@ import { cli } from "../support/cli.ts";
 import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
+import { pace } from "../support/pace.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
 import { testSeed } from "../support/seed.ts";
 
@@ -87,7 +88,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
           () => acknowledged++,
           () => {},
         );
-        await Bun.sleep(random.below(PAUSE_MS_MAX));
+        await pace(random.below(PAUSE_MS_MAX));
       }
     });
     const afterTransfers = (): Promise<unknown> => {
