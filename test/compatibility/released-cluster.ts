@@ -13,6 +13,9 @@ import { preloading } from "../support/programs.ts";
 /** Preloaded into a process, it maps ports as its environment variable `PORTS` says. */
 export const MAP_PORTS = join(import.meta.dir, "map-ports.ts");
 
+/** A busy machine must neither cause elections nor fail requests. Every release has these flags. */
+const TIMING_FLAGS = ["--election-timeout-ms", "2000", "--request-timeout-ms", "20000"];
+
 export class ReleasedCluster implements AsyncDisposable {
   /** The ports that the nodes remember. */
   readonly #remembered: readonly number[];
@@ -86,7 +89,7 @@ export class ReleasedCluster implements AsyncDisposable {
     };
     const addresses = this.#remembered.map((port) => `127.0.0.1:${port}`);
     const client = await library.open(
-      { addresses, requestTimeoutMs: 15_000 },
+      { addresses, requestTimeoutMs: 30_000 },
       { clock: systemClock(), transport, random: systemRandom() },
     );
     this.#clients.push(client);
@@ -109,7 +112,7 @@ export class ReleasedCluster implements AsyncDisposable {
     more: readonly string[] = [],
   ): NodeProcess {
     const id = `n${index + 1}`;
-    const args = ["--data", join(this.#directory, id), ...this.#flags, ...more];
+    const args = ["--data", join(this.#directory, id), ...TIMING_FLAGS, ...this.#flags, ...more];
     return new NodeProcess(id, port, args, ["env", `PORTS=${this.ports}`, ...preloading(MAP_PORTS)]);
   }
 }

@@ -25,7 +25,9 @@ afterEach(async () => {
 });
 
 async function start(clock = systemClock()): Promise<RespClient> {
-  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, clock });
+  // Some tests wait for the request timeout.
+  const timings = { tickMs: 5, requestTimeoutMs: 5000 };
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, clock, timings });
   return await RespClient.connect(nodes[0]!.port);
 }
 

@@ -9,6 +9,7 @@ import { createNode, type FlotillaNode } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { memberAt, type NodeConfig } from "../../../src/settings/config.ts";
+import type { TimingOptions } from "../../../src/settings/timings.ts";
 import { freePorts } from "../free-port.ts";
 import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
@@ -44,6 +45,16 @@ export interface MemoryNodeOptions
 /** The file system copies a whole file at each sync. */
 const SMALL_SEGMENTS = { segmentBytes: 64 * 1024, cacheBytes: 1024 * 1024 };
 
+/**
+ * Timeouts that a busy machine does not reach. A test that sets one of them gets the node's default for the
+ * other. The election timeout can be short, because the nodes of one process stall together and count it in
+ * ticks. A longer one delays the start of each cluster.
+ */
+function withPatience(timings: Partial<TimingOptions>): Partial<TimingOptions> {
+  if ("requestTimeoutMs" in timings || "electionTimeoutMs" in timings) return timings;
+  return { ...timings, requestTimeoutMs: 30_000, electionTimeoutMs: 1000 };
+}
+
 /** Starts a cluster of the nodes n1, n2 and so on, with one shard by default. The caller stops them. */
 export async function startMemoryNodes(
   count: number,
@@ -59,7 +70,7 @@ export async function startMemoryNodes(
     groups,
     redirect,
     redisOutage: options.redisOutage,
-    timings,
+    timings: withPatience(timings),
     resetFunctionVariables: options.resetFunctionVariables,
   } as const;
   return Promise.all(members.map((member) => startNode({ ...member, ...common }, options)));
