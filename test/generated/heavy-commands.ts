@@ -3,6 +3,7 @@
  * defines the keys that they use.
  */
 import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
+import { IS_NIGHTLY } from "../support/rounds.ts";
 import type { CommandSample } from "./command-samples.ts";
 import type { KeyType } from "./key-types.ts";
 
@@ -32,6 +33,10 @@ const HEAVY_PATHS = [
   ["a quadratic filter", "$.list[?(@ > $.list[*] && @ == $.list[*] && @ < 0)]"],
 ] as const;
 const LARGEST = "a".repeat(8 * MIB);
+/** Keywords and numbers, except `7` and `8`, which the samples use as values. */
+const NO_VALUE = /^(?![78]$)([A-Z]+|-?[\d.]+)$/;
+/** A command refuses it in place of a keyword or number. Quadratic work shows at the smaller size too. */
+const LONG_WORD = IS_NIGHTLY ? LARGEST : LARGEST.slice(0, MIB / 2);
 /** A sorted set stores each member twice, and one command may write 12 MiB. */
 const LARGEST_MEMBER = LARGEST.slice(0, 5 * MIB);
 
@@ -133,7 +138,8 @@ export function heavyCommands(
         );
     }
     if (/^-?[\d.]+$/.test(word)) found.set(`argument ${at} huge`, words.with(at, HUGE));
-    if (shape === "large") found.set(`argument ${at} largest`, words.with(at, LARGEST));
+    if (shape === "large")
+      found.set(`argument ${at} largest`, words.with(at, NO_VALUE.test(word) ? LONG_WORD : LARGEST));
     if (/^json\.(get|strappend)$/.test(name) && word.startsWith("$"))
       for (const [label, path] of HEAVY_PATHS) found.set(`argument ${at} ${label}`, words.with(at, path));
     if (word === "*") found.set(`argument ${at} a long pattern`, words.with(at, LONG_PATTERN));
@@ -172,7 +178,9 @@ function withRepeatedKey(words: readonly string[], at: number, keys: readonly st
 }
 
 function repeated(words: readonly string[], length: number = REPEATS.withKeys): string[] {
-  return Array.from({ length }, () => words).flat();
+  return Array<string>(length * words.length)
+    .fill("")
+    .map((_, i) => words[i % words.length]!);
 }
 
 function wordsOf({ type, token, arguments: parts = [] }: Argument, number: string): string[] {

@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { IS_NIGHTLY } from "../support/rounds.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
@@ -16,8 +17,18 @@ const KEYS = ["{k}1", "{k}2"] as const;
 /** These would stop the node, or the client that sends PING. */
 const DISRUPTIVE = /^(shutdown|client\|pause)$/;
 
-// The lower limit shortens the test. It finds the same faults: work that no limit ends.
-const cluster = sharedCluster({ nodes: 1, shards: "default", flags: ["--command-cpu-ms", "300"] });
+const MALFORMED = /^-ERR (syntax error|wrong number of arguments|unknown argument)/;
+
+const cluster = sharedCluster({
+  nodes: 1,
+  shards: "default",
+  // The lower limit shortens the test. It finds the same faults: work that no limit ends.
+  flags: ["--command-cpu-ms", "300"],
+  // A node that keeps freed memory avoids most page faults of large values, but that hides some growth.
+  wrappers: IS_NIGHTLY ? {} : { n1: ["env", "MIMALLOC_PURGE_DELAY=10000"] },
+});
+/** The requests that were refused for their syntax. Only the nightly run repeats them with the next shape. */
+const malformed = new Set<string>();
 const SAMPLES = COMMAND_SAMPLES.filter(({ command }) => !DISRUPTIVE.test(command.name));
 
 describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", (type, samples) => {
@@ -53,14 +64,21 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         const { isWrite, name, row } = sample.command;
         using client = await RespClient.connect(nodes[0]!.port);
         if (row.group === "scripting") await client.pipeline(LOAD_SAMPLE_CODE);
+        // XREADGROUP changes the keys that it reads.
+        const sources = KEYS.filter((_, at) => sample.keyUses[at] === "read" && name !== "xreadgroup");
         const excesses: string[] = [];
         for (const { change, words } of heavyCommands(sample, KEYS, shape)) {
+          const request = `${sample.text}: ${change}`;
+          if (malformed.has(request) && !IS_NIGHTLY) continue;
           // A command that names no key, such as SCAN, may use both.
           const named = KEYS.filter((key) => words.includes(key));
           const keys = named.length > 0 ? named : KEYS;
           await prepare(client, keys);
           const { reply, stallMs, growthBytes } = await costOf(nodes, words, "impatient");
-          if (isWrite && !reply?.startsWith("-")) for (const key of keys) changed.add(key);
+          // The node may fetch repeated keys before it checks the syntax, so their shape matters.
+          if (MALFORMED.test(reply ?? "") && !/^argument \d+ repeated/.test(change)) malformed.add(request);
+          if (isWrite && !reply?.startsWith("-"))
+            for (const key of keys) if (!sources.includes(key)) changed.add(key);
           isCreated = !name.startsWith("flush");
           if (stallMs > STALL_MS_MAX) excesses.push(`${change}: ${Math.round(stallMs)} ms`);
           if (growthBytes > GROWTH_BYTES_MAX) excesses.push(`${change}: ${growthBytes} bytes`);

@@ -1,7 +1,10 @@
+/** `.ci/nightly` sets this variable. It has time for more thorough tests than the run for each change. */
+export const IS_NIGHTLY = process.env.FLOTILLA_TEST_NIGHTLY === "1";
+
 /**
- * How often a random test repeats its work: `usual` times, or `nightly` times in `.ci/nightly`, which sets
- * `FLOTILLA_TEST_NIGHTLY=1`. `RUNS` in the environment overrides both.
+ * How often a random test repeats its work: `usual` times, or `nightly` times in `.ci/nightly`. `RUNS` in the
+ * environment overrides both.
  */
 export function rounds(usual: number, nightly: number): number {
-  return Number(process.env.RUNS ?? (process.env.FLOTILLA_TEST_NIGHTLY === "1" ? nightly : usual));
+  return Number(process.env.RUNS ?? (IS_NIGHTLY ? nightly : usual));
 }

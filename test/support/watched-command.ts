@@ -5,6 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { referenceMs } from "./cpu-time.ts";
 import type { NodeProcess } from "./node-process.ts";
+import { IS_NIGHTLY } from "./rounds.ts";
 import { RespClient, type Word } from "./server/resp-client.ts";
 
 export interface CommandCost {
@@ -27,9 +28,13 @@ export interface CommandCost {
  * shown that it pauses.
  */
 const PINGS_MAX = 150;
+/** It also leaves when a command that pauses has used this much CPU time. */
+const IMPATIENT_CPU_MS_MAX = IS_NIGHTLY ? Number.POSITIVE_INFINITY : 400;
 /** A write is applied, and a long reply continues, after the first bytes of the reply. */
 const PINGS_AFTER_REPLY = 3;
 const SHORT_STALL_MS = 70;
+/** The length of a word with its marker, and two line ends. */
+const FRAMING_BYTES_MAX = 16;
 
 /**
  * Sends `words` to the first of `nodes`, `times` times in a pipeline, and watches all nodes. The client reads
@@ -57,7 +62,8 @@ export async function costOf(
       client.pause();
     });
   const longestStallMs = async (node: NodeProcess): Promise<number> => {
-    let beforeMs = loopCpuMs(node);
+    const startMs = loopCpuMs(node);
+    let beforeMs = startMs;
     using other = await RespClient.connect(node.port);
     let longestMs = 0;
     for (let left = PINGS_MAX; left > 0; ) {
@@ -66,7 +72,8 @@ export async function costOf(
       longestMs = Math.max(longestMs, afterMs - beforeMs);
       beforeMs = afterMs;
       if (reply !== undefined) left = Math.min(left - 1, PINGS_AFTER_REPLY);
-      else if (patience === "impatient" && client.unsentBytes === 0) left--;
+      else if (patience === "impatient" && client.unsentBytes === 0)
+        left = afterMs - startMs - longestMs > IMPATIENT_CPU_MS_MAX ? 0 : left - 1;
     }
     return longestMs;
   };
@@ -89,9 +96,15 @@ function peakBytesOf({ pid }: NodeProcess): number {
 }
 
 function encode(words: readonly Word[]): Buffer {
-  const parts = words.map((word) => {
-    const text = typeof word === "string" ? word : Buffer.from(word).toString("latin1");
-    return `$${text.length}\r\n${text}\r\n`;
-  });
-  return Buffer.from(`*${words.length}\r\n${parts.join("")}`, "latin1");
+  const bytesMax = words.reduce((sum, { length }) => sum + length + FRAMING_BYTES_MAX, FRAMING_BYTES_MAX);
+  const request = Buffer.allocUnsafe(bytesMax);
+  let end = request.write(`*${words.length}\r\n`);
+  for (const word of words) {
+    end += request.write(`$${word.length}\r\n`, end, "latin1");
+    if (typeof word === "string") request.write(word, end, "latin1");
+    else request.set(word, end);
+    end += word.length;
+    end += request.write("\r\n", end, "latin1");
+  }
+  return request.subarray(0, end);
 }
