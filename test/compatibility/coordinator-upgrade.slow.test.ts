@@ -9,6 +9,7 @@ import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ACCOUNTS, ACROSS_CLUSTER, checkAcrossData, checkedBalances } from "./released-accounts.ts";
@@ -17,6 +18,10 @@ import { unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
 const WAIT_MS_MAX = 30_000;
+/** How many steps each worker takes between two changes of the cluster. */
+const STEPS = rounds(3, 10);
+/** Keeps the workers from using all processor time while a node restarts. */
+const PAUSE_MS_MAX = 200;
 const random = seededRandom(testSeed("coordinator upgrade"));
 
 /** Moves one unit between two accounts, and appends their names to the key `journal`, in one atomic step. */
@@ -43,6 +48,8 @@ const TRANSFERS: Readonly<Record<string, Transfer>> = {
 class Worker {
   acknowledged = 0;
   unknown = 0;
+  /** The worker does not pause until this many steps are acknowledged. */
+  goal = 0;
   readonly #step: () => Promise<unknown>;
 
   constructor(step: () => Promise<unknown>) {
@@ -59,6 +66,7 @@ class Worker {
         if ((error as { outcome?: string }).outcome !== "unknown") throw error;
         this.unknown++;
       }
+      if (this.acknowledged >= this.goal) await Bun.sleep(random.below(PAUSE_MS_MAX));
     }
   }
 }
@@ -110,8 +118,8 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
     const stop = new AbortController();
     const running = Promise.all(workers.map((worker) => worker.run(stop.signal)));
     const progress = (): Promise<unknown> => {
-      const goals = workers.map(({ acknowledged }) => acknowledged + 10);
-      const areReached = () => workers.every(({ acknowledged }, at) => acknowledged >= goals[at]!);
+      for (const worker of workers) worker.goal = worker.acknowledged + STEPS;
+      const areReached = () => workers.every(({ acknowledged, goal }) => acknowledged >= goal);
       return Promise.race([running, eventually("all workers advance", WAIT_MS_MAX, areReached)]);
     };
     /** The coordinator is the leader of the group of shard 0. */
@@ -124,18 +132,28 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
       }
       await progress();
     };
+    /** No worker pauses before the crash, so that the coordinator leaves unfinished transactions. */
+    const crash = async (index: number): Promise<void> => {
+      const counts = workers.map(({ acknowledged }) => acknowledged);
+      for (const worker of workers) worker.goal = Number.POSITIVE_INFINITY;
+      const areBusy = () => workers.every(({ acknowledged }, at) => acknowledged > counts[at]!);
+      await Promise.race([running, eventually("all workers are busy", WAIT_MS_MAX, areBusy)]);
+      const restarted = nodes.crash(index);
+      for (const worker of workers) worker.goal = 0;
+      await restarted;
+    };
     try {
       await progress();
       // The only new node coordinates and crashes, so that an old one takes over.
       await nodes.upgrade(0);
       await lead("n1", "n2");
-      await nodes.crash(0);
+      await crash(0);
       await lead("n2", "n1");
       // The only old node coordinates and crashes, so that a new one takes over.
       await nodes.upgrade(1);
       await nodes.upgrade(2);
       await lead("n4", "n3");
-      await nodes.crash(3);
+      await crash(3);
       await lead("n3", "n4");
       expect((await client.status()).featureLevel).toBe(featureLevel);
       await nodes.upgrade(3);

@@ -15,6 +15,8 @@ import { releasedNodes } from "./released-nodes.ts";
 import { restoredNode } from "./restored-node.ts";
 
 const WAIT_MS_MAX = 30_000;
+/** Keeps the clients from using all processor time while a node restarts. */
+const PAUSE_MS = 50;
 /** Their shards are spread over the groups. */
 const LISTS = Array.from({ length: 8 }, (_, n) => `queue:${n}`);
 const SETS = LISTS.map((key) => `${key}:workers`);
@@ -43,6 +45,7 @@ class Appender {
         if (!(error instanceof FlotillaError) || error.outcome !== "unknown") throw error;
         this.#unknown.add(n);
       }
+      await Bun.sleep(PAUSE_MS);
     }
   }
 

@@ -1,6 +1,7 @@
 /** Leaderless keyspaces work while old and new nodes coordinate writes of the same keys. */
 import { expect, test } from "bun:test";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { rounds } from "../support/rounds.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
@@ -8,7 +9,7 @@ import { releasedNodes } from "./released-nodes.ts";
 
 /** The client spreads concurrent requests over the replicas. */
 const KEYS = Array.from({ length: 12 }, (_, number) => `mixed:${number}`);
-const ROUNDS = 5;
+const ROUNDS = rounds(2, 5);
 
 test.each(await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel >= 2)))(
   "registers, siblings and counters stay correct during an upgrade from $version",

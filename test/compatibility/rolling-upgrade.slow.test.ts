@@ -10,6 +10,7 @@ import { commandPaths } from "../generated/command-paths.ts";
 import { COLLECTION_TYPES, createKey } from "../generated/key-types.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
@@ -20,9 +21,9 @@ import { releasedNodes } from "./released-nodes.ts";
 
 const CLIENTS = 6;
 /** Keeps the clients from using all processor time while a node restarts. */
-const PAUSE_MS_MAX = 20;
+const PAUSE_MS_MAX = 60;
 /** Acknowledged writes between two steps. */
-const WRITES = 100;
+const WRITES = rounds(30, 100);
 /** Longest wait for a condition on a busy machine. */
 const WAIT_MS_MAX = 20_000;
 

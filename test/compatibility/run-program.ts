@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MAP_PORTS } from "./released-cluster.ts";
@@ -12,12 +12,12 @@ export interface ProgramResult {
 }
 
 /**
- * Runs a file of `programs/` in a project of its own, which has the package at `root` as its dependency
- * `flotilla`. With `ports`, the program sees the ports of a `ReleasedCluster`.
+ * Runs files of `programs/` one after the other in one process. Their project has the package at `root` as
+ * its dependency `flotilla`. With `ports`, they see the ports of a `ReleasedCluster`.
  */
 export async function runProgram(
   root: string,
-  name: string,
+  names: string | readonly string[],
   args: readonly string[] = [],
   ports?: string,
 ): Promise<ProgramResult> {
@@ -25,9 +25,11 @@ export async function runProgram(
   try {
     mkdirSync(join(project, "node_modules"));
     symlinkSync(root, join(project, "node_modules/flotilla"));
-    copyFileSync(join(import.meta.dir, "programs", name), join(project, name));
+    const files = [names].flat();
+    for (const file of files) copyFileSync(join(import.meta.dir, "programs", file), join(project, file));
+    writeFileSync(join(project, "main.ts"), files.map((file) => `await import("./${file}");\n`).join(""));
     const preload = ports === undefined ? [] : ["--preload", MAP_PORTS];
-    const child = Bun.spawn([process.execPath, ...preload, name, ...args], {
+    const child = Bun.spawn([process.execPath, ...preload, "main.ts", ...args], {
       cwd: project,
       env: { ...process.env, PORTS: ports },
       stdin: "ignore",
@@ -38,7 +40,7 @@ export async function runProgram(
     const errors = await child.stderr.text();
     const code = await child.exited;
     if (child.signalCode === "SIGTERM")
-      throw new Error(`${name} ${args.join(" ")} did not end within ${PROGRAM_MS_MAX} ms\n${errors}`);
+      throw new Error(`${files} ${args.join(" ")} did not end within ${PROGRAM_MS_MAX} ms\n${errors}`);
     return { code, errors };
   } finally {
     rmSync(project, { recursive: true });

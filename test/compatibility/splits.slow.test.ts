@@ -8,6 +8,7 @@ import type { KeyValue } from "../../protocol/messages.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { DEFAULT_SHARDS } from "../../src/settings/cluster-settings.ts";
+import { rounds } from "../support/rounds.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { releasedSources } from "./earlier-release.ts";
 import { runProgram } from "./run-program.ts";
@@ -69,7 +70,7 @@ test.each(await releasedSources())(
       }
     };
     const writers = keyspaces.flatMap((keyspace) =>
-      Array.from({ length: 16 }, (_, n) => count(keyspace, `counter:${n}`)),
+      Array.from({ length: rounds(6, 16) }, (_, n) => count(keyspace, `counter:${n}`)),
     );
     try {
       for (const [i, at] of [32, 16, 48, 63].entries()) {

@@ -11,6 +11,7 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { IS_NIGHTLY } from "../support/rounds.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
@@ -22,6 +23,11 @@ import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
 import { restoredNode } from "./restored-node.ts";
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
+
+/** One item for each start of a cluster. Only the nightly run restarts the clusters of all releases. */
+function startsOf(release: string, items: readonly [number, number]): readonly number[] {
+  return IS_NIGHTLY || release === COMMITS.at(-1) ? items : items.slice(0, 1);
+}
 
 function entriesOf(store: Store, now: number): [string, string][] {
   return [...store.scanSync({ now })].map(([key, value]) => [fromUtf8(key), fromUtf8(value)]);
@@ -102,7 +108,7 @@ test.each(COMMITS)(
   async (release) => {
     using data = await unpackReleased(release, "three");
     await using cluster = new ReleasedCluster(data.path);
-    for (const start of [0, 1]) {
+    for (const start of startsOf(release, [0, 1])) {
       await cluster.start();
       const client = await cluster.connect();
       await checkClusterData(client);
@@ -121,7 +127,7 @@ test.each(COMMITS.slice(1))(
       basePort: 17431,
       hasSecret: true,
     });
-    for (const hits of [42, 43]) {
+    for (const hits of startsOf(release, [42, 43])) {
       await cluster.start();
       const client = await cluster.connect();
       const bytes = Array.from({ length: 256 }, (_, byte) => byte);
@@ -162,7 +168,7 @@ test.each(COMMITS.slice(2))(
   async (release) => {
     using data = await unpackReleased(release, "types");
     await using cluster = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
-    for (const start of [1, 2]) {
+    for (const start of startsOf(release, [1, 2])) {
       await cluster.start();
       const client = await cluster.connect();
       await checkCollectionData(client);
@@ -179,7 +185,7 @@ test.each(COMMITS.slice(3))(
   async (release) => {
     using data = await unpackReleased(release, "across");
     await using cluster = new ReleasedCluster(data.path, ACROSS_CLUSTER);
-    for (const start of [1, 2]) {
+    for (const start of startsOf(release, [1, 2])) {
       await cluster.start();
       const client = await cluster.connect();
       await checkAcrossData(client);

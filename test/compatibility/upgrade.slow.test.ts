@@ -88,9 +88,8 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
     using data = await unpackReleased(commit, "three");
     await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
     const runClient = async (library: string, prefix: string) => {
-      for (const program of CLIENT_PROGRAMS.slice(0, featureLevel)) {
-        expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
-      }
+      const programs = CLIENT_PROGRAMS.slice(0, featureLevel);
+      expect(await runProgram(library, programs, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
     };
     await nodes.start(main);
     using project = new Project();
