@@ -6,10 +6,11 @@
  *
  * Two ticks of a node are at least one tick of time apart, possibly much more. Leases rely on that.
  *
- * `RAFT_SEED=n bun test src/raft/random-cluster.slow.test.ts` runs one seed, `RAFT_SEEDS=n` the first n.
+ * `RAFT_SEED=n bun test src/raft/random-cluster.slow.test.ts` runs one seed, `RUNS=n` the first n.
  */
 import { describe, expect, test } from "bun:test";
 import { Cluster, type Node } from "../../test/support/raft/cluster.ts";
+import { rounds } from "../../test/support/rounds.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { type Random, seededRandom } from "../lib/prng.ts";
 import { isJoint } from "./configuration.ts";
@@ -19,7 +20,7 @@ const ELECTION_TICKS_MAX = 10;
 const STEPS = 2000;
 /** Units of time in a tick. */
 const TICK = 10;
-const SEEDS = Number(process.env.RAFT_SEEDS ?? 1500);
+const SEEDS = rounds(500, 1500);
 const TEST_MS_MAX = Math.max(60_000, SEEDS * 400);
 
 function pick<T>(random: Random, items: readonly T[]): T {

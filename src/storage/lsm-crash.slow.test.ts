@@ -7,6 +7,7 @@
  */
 import { expect, test } from "bun:test";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { rounds } from "../../test/support/rounds.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { StoreHistory } from "../../test/support/store-history.ts";
 import { checkCheckpoints, openStore, runStore, settle } from "../../test/support/store-run.ts";
@@ -15,7 +16,7 @@ import { FileError } from "../env/env.ts";
 import { type Random, seededRandom } from "../lib/prng.ts";
 
 const SEED = testSeed("lsm-crash") % 1_000_000;
-const RUNS = Number(process.env.RUNS ?? 2);
+const RUNS = rounds(1, 2);
 /** A run with a crash at every operation, and one with crashes at some. */
 const SHORT_STEPS = 25;
 const LONG_STEPS = 250;

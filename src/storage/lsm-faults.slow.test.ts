@@ -5,6 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { type FileAccess, type FileOperation, MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { rounds } from "../../test/support/rounds.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { StoreHistory } from "../../test/support/store-history.ts";
 import { checkCheckpoints, openStore, runStore, settle } from "../../test/support/store-run.ts";
@@ -146,7 +147,7 @@ function checkOutcome({ call, code }: Fault, { fatal, codes, ends }: Outcome, wa
 
 /** Makes `RUNS` runs with faults, from this seed on. */
 const SEED = testSeed("lsm-faults") % 1_000_000;
-const RUNS = Number(process.env.RUNS ?? 3);
+const RUNS = rounds(1, 3);
 
 /** Makes every call of a kind fail, one per run; `everyNth` skips some. Returns the number of runs. */
 async function everyCall(call: Call, code: Fault["code"], lastsMs: number, everyNth = 1): Promise<void> {

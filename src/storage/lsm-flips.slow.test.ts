@@ -6,6 +6,7 @@
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { IS_NIGHTLY } from "../../test/support/rounds.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { type Random, seededRandom } from "../lib/prng.ts";
@@ -241,6 +242,8 @@ const SHAPES: readonly (Shape & { readonly name: string })[] = [
 
 /** The bits of a byte to flip: all eight, or `RUNS` of them, different ones for each byte. */
 const BITS = Math.min(8, Number(process.env.RUNS ?? 1));
+/** Only the nightly run damages every byte. A checksum has four, so the others still hit each one. */
+const STRIDE = IS_NIGHTLY ? 1 : 3;
 
 for (const { name, ...shape } of SHAPES) {
   for (const which of ["deep", "new"] as const) {
@@ -248,7 +251,7 @@ for (const { name, ...shape } of SHAPES) {
       const store = await storeWith(shape, which, 7);
       expect(await isFound(store, store.bytes)).toBe(false);
       let found = 0;
-      for (let at = 0; at < store.bytes.length; at++) {
+      for (let at = 0; at < store.bytes.length; at += STRIDE) {
         for (let i = 0; i < BITS; i++) {
           const bit = (at * 3 + i) % 8;
           const isDamage = await telling(`bit ${bit} of byte ${at}`, () =>
@@ -258,7 +261,7 @@ for (const { name, ...shape } of SHAPES) {
         }
       }
       // Harmless bits are at most those of a filter that make it answer "perhaps".
-      expect(found).toBeGreaterThan(store.bytes.length * BITS * 0.8);
+      expect(found).toBeGreaterThan((store.bytes.length / STRIDE) * BITS * 0.8);
     }, 30_000);
   }
 
@@ -266,11 +269,11 @@ for (const { name, ...shape } of SHAPES) {
     const store = await storeWith(shape, "deep", 8);
     expect(await isFoundByCompaction(store, store.bytes)).toBe(false);
     let found = 0;
-    for (let at = 0; at < store.bytes.length; at++) {
+    for (let at = 0; at < store.bytes.length; at += STRIDE) {
       const bytes = flipped(store.bytes, at, at % 8);
       if (await telling(`byte ${at}`, () => isFoundByCompaction(store, bytes))) found++;
     }
-    expect(found).toBeGreaterThan(store.bytes.length * 0.5);
+    expect(found).toBeGreaterThan((store.bytes.length / STRIDE) * 0.5);
   }, 30_000);
 
   test(`${name}: a table that is shorter or longer is refused`, async () => {

@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { rounds } from "../../test/support/rounds.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { consoleLog } from "../env/console-log.ts";
@@ -189,7 +190,7 @@ test("random operations under random options match a sorted map", async () => {
     fc.asyncProperty(options, fc.array(step, { minLength: 30, maxLength: 150 }), async (chosen, steps) => {
       await new Comparison(chosen).run(steps);
     }),
-    { numRuns: Number(process.env.RUNS ?? 150), seed: testSeed("lsm-model") },
+    { numRuns: rounds(50, 150), seed: testSeed("lsm-model") },
   );
 }, 90_000);
 

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Dispatcher } from "../../src/server/redis/connection/dispatcher.ts";
+import { IS_NIGHTLY } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { type ColdNode, startColdNodes } from "../support/server/cold-node.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -148,7 +149,7 @@ const SURROUNDINGS: readonly (readonly [
 
 test.each(SURROUNDINGS)(
   "behind a write, %s, on %s keys",
-  async (_name, size, path, surround) => {
+  async (name, size, path, surround) => {
     // Both clusters get the same seeds, so they must also make the same random choices.
     const seed = testSeed("random choices");
     const { start } = Dispatcher.prototype;
@@ -160,16 +161,21 @@ test.each(SURROUNDINGS)(
       pending.seed = seed;
       start.call(this, pending, route);
     });
-    const cases = SAMPLES.filter(({ text }) => !EXCLUDED[path].test(text)).map(
-      (sample, index): CommandCase => ({
-        sample,
-        kind: "default",
-        keys: [`{all}${index}a`, `{all}${index}b`],
-        type: sample.type,
-        state: "expiring",
-        path,
-      }),
-    );
+    // The three surroundings with many misses share the samples. The nightly run gives all samples to each.
+    const turn = SURROUNDINGS.findIndex(([each]) => each === name) % 3;
+    const samples = SAMPLES.filter((_, index) => IS_NIGHTLY || size === "large" || index % 3 === turn);
+    const cases = samples
+      .filter(({ text }) => !EXCLUDED[path].test(text))
+      .map(
+        (sample, index): CommandCase => ({
+          sample,
+          kind: "default",
+          keys: [`{all}${index}a`, `{all}${index}b`],
+          type: sample.type,
+          state: "expiring",
+          path,
+        }),
+      );
     for (const client of clients) {
       await client.pipeline([["FLUSHDB"], ...CROWD.map((key) => ["SET", key, "7"])]);
       for (const each of cases) await prepareKeys(client, each);

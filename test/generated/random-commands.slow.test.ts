@@ -11,6 +11,7 @@ import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
 import { eventually, within } from "../support/eventually.ts";
 import { anyRequest } from "../support/protocol/arbitraries.ts";
 import { askNode } from "../support/raw-connection.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -19,7 +20,7 @@ import { COMMAND_SAMPLES, type CommandSample } from "./command-samples.ts";
 import { createKey } from "./key-types.ts";
 
 const SEED = testSeed("random commands");
-const ROUNDS = Number(process.env.ROUNDS ?? 2);
+const ROUNDS = rounds(1, 2);
 /**
  * Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the
  * later tests need.

@@ -19,10 +19,11 @@ import { createNode, type FlotillaNode } from "../../src/node/node.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { inlineBackground } from "../support/inline-background.ts";
 import { MemoryFileSystem } from "../support/memory-fs.ts";
+import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 
-const RUNS = Number(process.env.RUNS ?? 150);
+const RUNS = rounds(40, 150);
 const LOSSES = 4;
 const KEYS = 12;
 const LISTS = 2;

@@ -7,6 +7,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import {
   compressedRun,
@@ -204,7 +205,7 @@ test("random damage is always detected with a checksum, and never fails after th
   const random = seededRandom(testSeed(import.meta.file));
   const EDGES = [0, 0x3f, 0x7f, 0x80, 0x81, 0xc0, 0xc3, 0xf0, 0xf3, 0xf7, 0xfe, 0xff];
   const originals = NAMES.map(saved);
-  for (let run = 0; run < Number(process.env.RUNS ?? 1500); run++) {
+  for (let run = 0; run < rounds(500, 1500); run++) {
     const original = originals[run % originals.length]!;
     const writer = new ByteWriter(original.length + 64);
     const at = 9 + random.below(original.length - 17);

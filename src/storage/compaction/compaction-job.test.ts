@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { compareBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { SEQUENCE_MAX } from "../entry.ts";
 import { EmptySpans } from "../iterator/empty-spans.ts";
@@ -195,7 +196,7 @@ test("a flush or a merge changes no answer, at any snapshot and any time", async
         check(await workshop.compact([...merged, ...bottom], [], tableBytes));
       },
     ),
-    { numRuns: Number(process.env.RUNS ?? 100) },
+    { numRuns: rounds(35, 100) },
   );
 }, 30_000);
 

@@ -5,6 +5,7 @@
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -27,7 +28,7 @@ import { WAL_MAGIC } from "./wal-files.ts";
 import { replayWal, surveyWal } from "./wal-recovery.ts";
 
 const SEED = testSeed("log-fuzz") % 1_000_000;
-const RUNS = Number(process.env.RUNS ?? 3000);
+const RUNS = rounds(1000, 3000);
 const WAL = "/d/000001.wal";
 const MANIFEST = "/d/000001.manifest";
 const CURRENT = "/d/CURRENT";

@@ -6,6 +6,7 @@
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { FileError } from "../../env/env.ts";
 import { systemClock } from "../../env/system-clock.ts";
@@ -17,7 +18,7 @@ import { Wal } from "./wal.ts";
 import { type RecoveredWal, replayWal, surveyWal } from "./wal-recovery.ts";
 
 const SEED = testSeed("wal-crash") % 1_000_000;
-const RUNS = Number(process.env.RUNS ?? 6);
+const RUNS = rounds(2, 6);
 
 /** What must survive any crash. In the store, the manifest has the last three. */
 class Promises {

@@ -5,6 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { randomEntries } from "../../../test/support/sorted-entries.ts";
 import { AssertionError } from "../../lib/assert.ts";
 import { xxh64 } from "../../lib/hash.ts";
@@ -21,7 +22,7 @@ import { appendBlock, BLOCK_TRAILER_BYTES, decodeProperties, FOOTER_BYTES } from
 import { TableReader } from "./table-reader.ts";
 import { TableWriter } from "./table-writer.ts";
 
-const ROUNDS = Number(process.env.RUNS ?? 3000);
+const ROUNDS = rounds(1000, 3000);
 const PATH = "/t/000007.table";
 
 /** A mutation of `good`: some bytes changed, cut or replaced by random ones. */

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { rounds } from "../../../test/support/rounds.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { testJob } from "../../../test/support/test-job.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -341,7 +342,7 @@ describe("JSON", () => {
   test("random values survive the borders between the blocks of a file", async () => {
     const samples = fc.sample(fc.tuple(fc.string({ unit: "binary" }), fc.json({ stringUnit: "binary" })), {
       seed,
-      numRuns: 3000,
+      numRuns: rounds(1000, 3000),
     });
     const pairs = samples.map(([key, json]) => [key, `[${json},"${"€".repeat(100)}"]`]);
     const pretty = pairs.map(([key, json]) => JSON.stringify({ key, value: JSON.parse(json!) }, null, 1));

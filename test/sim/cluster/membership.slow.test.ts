@@ -12,6 +12,7 @@ import { NO_SESSION } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
 import { memberAt } from "../../../src/settings/config.ts";
+import { rounds } from "../../support/rounds.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { FAULT_KINDS } from "../faults/fault-kinds.ts";
@@ -21,7 +22,7 @@ import { planFaults } from "../faults/plan.ts";
 import { SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 
-const RUNS = Number(process.env.RUNS ?? 5);
+const RUNS = rounds(2, 5);
 const TEST_MS_MAX = Math.max(60_000, RUNS * 10_000);
 /** No disk is lost or damaged here, since the test waits for every node. */
 const KINDS = FAULT_KINDS.filter((kind) => !["diskloss", "bitflip", "misdirect"].includes(kind));

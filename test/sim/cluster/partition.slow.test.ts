@@ -9,6 +9,7 @@ import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { DEFAULT_TIMINGS } from "../../../src/settings/timings.ts";
+import { rounds } from "../../support/rounds.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { bootFounders } from "../world/boot-founders.ts";
@@ -16,7 +17,7 @@ import type { Answer, SimulatedMachine } from "../world/machine.ts";
 import { type LinkState, MemoryNetwork } from "../world/network.ts";
 
 const SEED = testSeed("partition");
-const ROUNDS = Number(process.env.ROUNDS ?? 8);
+const ROUNDS = rounds(2, 8);
 /** Generous: the clock is virtual, so a busy machine only makes the test slower. */
 const TEST_MS_MAX = 180_000;
 const SHARD = shardId(0);

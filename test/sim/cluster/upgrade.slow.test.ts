@@ -3,13 +3,14 @@
  * early.
  */
 import { expect, test } from "bun:test";
+import { rounds } from "../../support/rounds.ts";
 import { testSeed } from "../../support/seed.ts";
 import { FEATURE_LEVEL_MUTANTS } from "../mutants/feature-levels.ts";
 import { MutantTree } from "../mutants/mutant-tree.ts";
 import { DEFAULT_OPTIONS, flagsOf } from "../runs/options.ts";
 import { simulate } from "../simulation.ts";
 
-const RUNS = 3;
+const RUNS = rounds(1, 3);
 
 test("a cluster keeps its promises while its nodes are upgraded one by one", async () => {
   const first = testSeed("upgrades");

@@ -57,8 +57,15 @@ export class MutantTree implements Disposable {
     const flags = ["--bail", `--timeout=${TEST_MS_MAX}`, "-t", RegExp.escape(name)];
     const child = Bun.spawn([process.execPath, "test", ...flags, `./${file}`], {
       cwd: this.#directory,
-      // Compiled programs would lack the planted bug.
-      env: { ...process.env, SEED: String(seed), NO_COLOR: "1", FLOTILLA_TEST_PROGRAMS: undefined },
+      env: {
+        ...process.env,
+        SEED: String(seed),
+        NO_COLOR: "1",
+        // A random test may need all its rounds to find the bug.
+        FLOTILLA_TEST_NIGHTLY: "1",
+        // Compiled programs would lack the planted bug.
+        FLOTILLA_TEST_PROGRAMS: undefined,
+      },
       stdio: ["ignore", "ignore", "pipe"],
     });
     const output = await new Response(child.stderr).text();

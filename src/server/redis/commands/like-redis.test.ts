@@ -3,6 +3,7 @@
  * for byte. `SEED` repeats a run, `RUNS` sets the number of pipelines.
  */
 import { afterAll, describe, expect, test } from "bun:test";
+import { rounds } from "../../../../test/support/rounds.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import { compareWithRedis, sendBoth, sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { LIBRARY_SCRIPTS } from "../../../../test/support/server/random/library-scripts.ts";
@@ -36,7 +37,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
         version.slice(-1),
         redis.port,
         [port, port],
-        Number(process.env.RUNS ?? 400),
+        rounds(130, 400),
       );
     },
     60_000,
@@ -46,7 +47,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
     const random = seededRandom(testSeed("untagged commands"));
     redis ??= await startRedisServer(program!);
     const { port } = await start({}, { shards: 64, groups: 1 });
-    const runs = Number(process.env.RUNS ?? 200);
+    const runs = rounds(70, 200);
     await compareWithRedis(random, "3", redis.port, [port, port], runs, "0", randomUntaggedPipeline);
   });
 

@@ -1,5 +1,6 @@
 import { describe, test } from "bun:test";
 import { type Random, seededRandom } from "../../../../src/lib/prng.ts";
+import { rounds } from "../../rounds.ts";
 import { testSeed } from "../../seed.ts";
 import { peerNamed } from "../redis-peers.ts";
 import { hasRedis72, startRedisServer } from "../redis-server.ts";
@@ -44,7 +45,7 @@ function testAgainst(program: string, subject: string, next: Pipelines, compares
     try {
       const { port } = await start({}, { shards: 64, groups });
       using events = comparesEvents ? await EventPair.subscribe(redis.port, port) : undefined;
-      const runs = Number(process.env.RUNS ?? 250);
+      const runs = rounds(80, 250);
       await compareWithRedis(random, version, redis.port, [port, port], runs, "0", next, events);
     } finally {
       await redis.stop();
