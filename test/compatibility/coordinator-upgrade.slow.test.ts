@@ -9,6 +9,7 @@ import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
+import { pace } from "../support/pace.ts";
 import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RELEASES } from "./earlier-release.ts";
@@ -66,7 +67,7 @@ class Worker {
         if ((error as { outcome?: string }).outcome !== "unknown") throw error;
         this.unknown++;
       }
-      if (this.acknowledged >= this.goal) await Bun.sleep(random.below(PAUSE_MS_MAX));
+      if (this.acknowledged >= this.goal) await pace(random.below(PAUSE_MS_MAX));
     }
   }
 }

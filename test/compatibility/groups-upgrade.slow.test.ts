@@ -7,6 +7,7 @@ import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { type Client, FlotillaError } from "../../src/client/client.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
+import { pace } from "../support/pace.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
@@ -45,7 +46,7 @@ class Appender {
         if (!(error instanceof FlotillaError) || error.outcome !== "unknown") throw error;
         this.#unknown.add(n);
       }
-      await Bun.sleep(PAUSE_MS);
+      await pace(PAUSE_MS);
     }
   }
 
