@@ -68,6 +68,9 @@ const LN2 = 0.693147180559945;
 const LN2_SQUARED = 0.480453013918201;
 const WIDE_SEED = 0xc6a4a7935bd1e995n;
 const NARROW_SEED = 0x9747b28c;
+/** Copying a layout here takes less time than creating a `DataView` of it for each command. */
+const SCRATCH_BYTES = new Uint8Array(HEADER_BYTES + SUBFILTER_BYTES * HALVINGS_MAX);
+const SCRATCH = new DataView(SCRATCH_BYTES.buffer);
 
 /** Returns `undefined` if the error rate is too small to be halved. */
 export function newLayout({ capacity, errorRate, expansion, isScaling }: FilterSettings): Layout | undefined {
@@ -174,8 +177,10 @@ export function encodeLayout(layout: Layout): Uint8Array {
 /** Returns `undefined` if the header is damaged or exceeds a limit. */
 export function decodeLayout(header: Uint8Array): Layout | undefined {
   const count = (header.length - HEADER_BYTES) / SUBFILTER_BYTES;
-  const view = new DataView(header.buffer, header.byteOffset, header.length);
-  if (count < 1 || count > HALVINGS_MAX || view.getUint32(8, true) !== count) return undefined;
+  if (count < 1 || count > HALVINGS_MAX) return undefined;
+  SCRATCH_BYTES.set(header);
+  const view = SCRATCH;
+  if (view.getUint32(8, true) !== count) return undefined;
   // The result is inexact above 2^53, but such a number exceeds the limits anyway.
   const uint64 = (at: number): number => view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32;
   const subfilters: Subfilter[] = [];
@@ -198,20 +203,29 @@ export function decodeLayout(header: Uint8Array): Layout | undefined {
   return uint64(0) === totalOf(layout, "items") ? validated(layout) : undefined;
 }
 
-/** Two hashes of an item, from which the positions of all its bits follow (double hashing). */
-export type ItemHash = readonly [first: bigint, step: bigint];
+/**
+ * Two hashes of an item, from which the positions of all its bits follow (double hashing). Each is divided
+ * into halves of 32 bits, because arithmetic with `bigint` is slow.
+ */
+export type ItemHash = readonly [firstHigh: number, firstLow: number, stepHigh: number, stepLow: number];
 
 export function hashOf({ options }: Layout, item: Uint8Array): ItemHash {
   if (options & OPTION.wideHash) {
     const first = Bun.hash.murmur64v2(item, WIDE_SEED);
-    return [first, Bun.hash.murmur64v2(item, first)];
+    SCRATCH.setBigUint64(0, first);
+    SCRATCH.setBigUint64(8, Bun.hash.murmur64v2(item, first));
+    return [SCRATCH.getUint32(0), SCRATCH.getUint32(4), SCRATCH.getUint32(8), SCRATCH.getUint32(12)];
   }
   const first = Bun.hash.murmur32v2(item, NARROW_SEED);
-  return [BigInt(first), BigInt(Bun.hash.murmur32v2(item, first))];
+  return [0, first, 0, Bun.hash.murmur32v2(item, first)];
 }
 
 /** The position of one of an item's bits among the bits of all subfilters. `index` is less than `hashes`. */
-export function bitOf({ start, bytes, power }: Subfilter, [first, step]: ItemHash, index: number): number {
+export function bitOf({ start, bytes, power }: Subfilter, hash: ItemHash, index: number): number {
   const bits = power === 0 ? 8 * bytes : 2 ** power;
-  return 8 * start + Number(BigInt.asUintN(64, first + BigInt(index) * step) % BigInt(bits));
+  // This is (first + index * step) mod 2^64 mod bits. No intermediate result has more than 53 significant
+  // bits, and the remainder of two floats is exact.
+  const low = hash[1] + index * hash[3];
+  const high = (hash[0] + index * hash[2] + Math.floor(low / 2 ** 32)) >>> 0;
+  return 8 * start + ((((high * 2 ** 32) % bits) + (low >>> 0)) % bits);
 }

@@ -6,7 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
 import { NOT_UTF8, normalizeJson } from "./normalize.ts";
-import { JsonError, quoted, rootOf, type Value } from "./text.ts";
+import { JsonError, latin1Of, quoted, rootOf, type Value } from "./text.ts";
 
 export interface Path {
   /** A command with a legacy path replies with one result, instead of one for each match. */
@@ -55,15 +55,32 @@ const STEP = /[1-9]\d*/y;
 const LITERAL = /-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false|null/y;
 const OPERATOR = /[<>]=?|[=!]=|=~/y;
 
+/** Programs repeat a few short paths, and parsing one takes about as long as evaluating it. */
+const CACHE = new Map<string, Path>();
+const CACHED_PATHS_MAX = 256;
+const CACHED_BYTES_MAX = 128;
+
 /** Throws `JsonError`. */
 export function parsePath(bytes: Uint8Array, work: Work): Path {
   if (bytes.length === 1 && bytes[0] === 0x24) return ROOT;
   if (bytes.length === 1 && bytes[0] === 0x2e) return LEGACY_ROOT;
   if (bytes.length > PATH_BYTES_MAX)
     throw new JsonError(`ERR a path may have at most ${PATH_BYTES_MAX} bytes`);
-  if (!isUtf8(bytes)) throw new JsonError(NOT_UTF8);
   work.charge(bytes.length * HELD_ITEM_BYTES);
   work.hold(bytes.length * HELD_ITEM_BYTES);
+  if (bytes.length > CACHED_BYTES_MAX) return parse(bytes);
+  const name = latin1Of({ text: bytes, start: 0, end: bytes.length });
+  let path = CACHE.get(name);
+  if (path === undefined) {
+    if (CACHE.size === CACHED_PATHS_MAX) CACHE.clear();
+    path = parse(bytes);
+    CACHE.set(name, path);
+  }
+  return path;
+}
+
+function parse(bytes: Uint8Array): Path {
+  if (!isUtf8(bytes)) throw new JsonError(NOT_UTF8);
   const text = fromUtf8(bytes);
   const isLegacy = !text.startsWith("$.") && !text.startsWith("$[");
   const source = !isLegacy ? text : text.startsWith(".") ? `$${text}` : `$.${text}`;

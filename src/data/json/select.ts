@@ -8,6 +8,7 @@ import type { Condition, Operand, Operator, Path, Segment } from "./path.ts";
 import { Patterns } from "./patterns.ts";
 import {
   countChildren,
+  elementAt,
   firstChild,
   isContainer,
   kindOf,
@@ -85,6 +86,10 @@ class Selection {
   #addIndexes(indexes: readonly number[], array: Value, found: Value[]): void {
     const work = this.#work;
     const positions = this.#positionsOf(indexes, array);
+    if (positions.length === 1) {
+      this.#add(found, elementAt(array, positions[0]!, work));
+      return;
+    }
     const missing = new Set(positions);
     const elements = new Map<number, Value>();
     let child = firstChild(array, work);

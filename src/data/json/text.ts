@@ -24,6 +24,10 @@ export const CLOSE_ARRAY = 0x5d;
 export const OPEN_OBJECT = 0x7b;
 export const CLOSE_OBJECT = 0x7d;
 export const SEPARATOR = Uint8Array.of(COMMA);
+/** By how much each byte outside of a string changes the number of open arrays and objects. */
+const NESTING = Int8Array.from({ length: 256 }, (_, byte) =>
+  byte === OPEN_OBJECT || byte === OPEN_ARRAY ? 1 : byte === CLOSE_OBJECT || byte === CLOSE_ARRAY ? -1 : 0,
+);
 
 /** Invalid JSON, an invalid path or an impossible edit. The message is the whole error reply of Redis. */
 export class JsonError extends Error {
@@ -167,8 +171,8 @@ export function depthOf(text: Uint8Array): number {
   for (let at = 0, depth = 0; at < text.length; ) {
     const byte = text[at]!;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
-    if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) deepest = Math.max(deepest, ++depth);
-    else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) depth--;
+    depth += NESTING[byte]!;
+    deepest = Math.max(deepest, depth);
   }
   return deepest;
 }
@@ -196,14 +200,17 @@ function childAt(text: Uint8Array, nameStart: number, depth: number, work: Work)
 }
 
 function endOfValue(text: Uint8Array, start: number): number {
-  if (text[start] === QUOTE) return endOfString(text, start);
-  let at = start;
-  for (let depth = 0; at < text.length; ) {
+  const first = text[start]!;
+  if (first === QUOTE) return endOfString(text, start);
+  const { length } = text;
+  let at = start + 1;
+  if (NESTING[first] === 0) {
+    while (at < length && text[at] !== COMMA && NESTING[text[at]!] === 0) at++;
+    return at;
+  }
+  for (let depth = 1; depth > 0 && at < length; ) {
     const byte = text[at]!;
-    if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) depth++;
-    else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) {
-      if (depth-- === 0) break;
-    } else if (byte === COMMA && depth === 0) break;
+    depth += NESTING[byte]!;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
   }
   return at;
