@@ -207,7 +207,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     const union = ["ZUNIONSTORE", "{a}sum", "2", "{a}sum", "{a}z"];
     // All commands then arrive in one round.
     follow.process.kill("SIGSTOP");
-    await run(redis.client, [...numbers(75).map(() => union), ["SET", "{a}last", "1"]]);
+    await run(redis.client, [...numbers(rounds(75, 150)).map(() => union), ["SET", "{a}last", "1"]]);
     follow.process.kill("SIGCONT");
     await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1", 200);
     await follow.complete();
