@@ -2,7 +2,7 @@
  * Converts the form in which a source propagates a command into commands that the target accepts, and that
  * have the same effect later.
  */
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, nameOfBytes } from "../../../lib/bytes.ts";
 import { fieldDeadlineOf } from "../../../redis/rdb/hash-reader.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 import { inPieces, restoring } from "./value-commands.ts";
@@ -143,5 +143,9 @@ function divided(name: string, args: Words): readonly Words[] {
     { length: Math.ceil((args.length - head) / step) },
     (_, item) => head + item * step,
   );
-  return [...inPieces(args.slice(0, head), starts, (start) => args.slice(start, start + step), itemsMax)];
+  const itemAt = (start: number): Words => args.slice(start, start + step);
+  if (name !== "JSON.MSET") return [...inPieces(args.slice(0, head), starts, itemAt, itemsMax)];
+  // All paths of a key select from the document before the command, so they must stay in one piece.
+  const byKey = Map.groupBy(starts, (start) => nameOfBytes(args[start]!));
+  return [...inPieces(args.slice(0, head), byKey.values(), (ofKey) => ofKey.flatMap(itemAt))];
 }

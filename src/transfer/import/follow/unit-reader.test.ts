@@ -194,5 +194,16 @@ test("many items for a filter, and many documents, are divided into commands tha
   const items = Array<string>(1200).fill("a");
   expect(lengths("BF.MADD", "key", ...items)).toEqual([502, 502, 202]);
   expect(lengths("BF.INSERT", "key", "CAPACITY", "9", "ITEMS", ...items)).toEqual([505, 505, 205]);
-  expect(lengths("JSON.MSET", ...Array<string[]>(2001).fill(["key", "$", "1"]).flat())).toEqual([6001, 4]);
+  const assignments = Array.from({ length: 2001 }, (_, at) => [`key${at}`, "$", "1"]);
+  expect(lengths("JSON.MSET", ...assignments.flat())).toEqual([6001, 4]);
+});
+
+test("a divided JSON.MSET keeps the paths of a key together, because they select before any is written", () => {
+  const large = `"${"x".repeat(1_100_000)}"`;
+  const command = ["JSON.MSET", "a", "$[?@.n==0].n", large, "b", "$", "1", "a", "$[?@.n==0].m", "1"];
+  const [unit] = new UnitReader(0, START, findKeys).read(streamOf([command]), RECEIVED_MS);
+  expect(unit!.writes.map(({ args }) => args.filter((_, at) => at % 3 === 1).map(nameOfBytes))).toEqual([
+    ["a", "a"],
+    ["b"],
+  ]);
 });
