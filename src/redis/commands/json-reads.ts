@@ -1,7 +1,7 @@
 /** The commands that read JSON values of any kind, and those that read objects. */
 import { TransactionAborted } from "../../data/errors.ts";
 import { openDocument } from "../../data/json/document.ts";
-import type { Layout } from "../../data/json/format.ts";
+import { formatJson, type Layout } from "../../data/json/format.ts";
 import { numberOf } from "../../data/json/number.ts";
 import { LEGACY_ROOT, type Path, parsePath } from "../../data/json/path.ts";
 import { select } from "../../data/json/select.ts";
@@ -164,7 +164,14 @@ function get(transaction: Transaction, args: Arguments, reply: Reply): void {
       const matches = select(path, root, work);
       size = checkedReplySize(size + sizeOfAll(matches));
       reply.arrayHeader(matches.length);
-      for (const match of matches) writeExpanded(reply, match, expansion, layout, work);
+      for (const match of matches) {
+        // White space can multiply each match, so the limit must apply to their sum.
+        if (layout !== undefined && expansion === "EXPAND1") {
+          const text = bytesOf(match);
+          size = checkedReplySize(size + formatJson(text, layout, work).length - text.length);
+        }
+        writeExpanded(reply, match, expansion, layout, work);
+      }
     }
   } else if (paths.length === 1)
     writeText(reply, textAt(root, paths[0]!, paths[0]!.isLegacy, work), layout, work);

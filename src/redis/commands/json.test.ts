@@ -129,6 +129,17 @@ describe("a command beyond a limit changes nothing", () => {
     expect(await client.call("JSON.MGET", "a", "b", ".")).toBe(`*2\r\n${bulk(DOCUMENT)}\r\n$-1`);
   });
 
+  test("the white space of all matches of FORMAT EXPAND1 counts toward the limit of a reply", async () => {
+    using resp3 = await RespClient.connect(port);
+    await resp3.pipeline([
+      ["HELLO", "3"],
+      ["JSON.SET", "a", "$", "[[1]]"],
+    ]);
+    const path = `$[${Array(2000).fill(0)}]`;
+    const reply = await resp3.call("JSON.GET", "a", "FORMAT", "EXPAND1", "NEWLINE", WIDE, path);
+    expect(reply.slice(0, 100)).toContain(TOO_LONG);
+  });
+
   test("edits of very many values end at the limit of memory", async () => {
     await client.call("JSON.SET", "a", "$", `[[${Array(1000).fill(1)}]]`);
     const path = `$[${Array(600).fill(0)}][*]`;
