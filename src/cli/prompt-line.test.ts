@@ -100,4 +100,5 @@ test("a JSON command keeps the backslashes between single quotes", () => {
   const document = String.raw`{"path":"C:\\new","quote":"\""}`;
   for (const prefix of ["", "redis "])
     expect(meaningOf(`${prefix}JSON.SET k $ '${document}'`)).toEqual(["JSON.SET", "k", "$", document]);
+  expect(meaningOf("redis JSON.NUMINCRBY k $ -- -1")).toEqual(["JSON.NUMINCRBY", "k", "$", "-1"]);
 });

@@ -41,8 +41,8 @@ const OPTION = /^(--$|--?[a-z])/i;
 export function readLine(line: string, isInTransaction: boolean): PromptLine {
   const own = readOwnCommand(line);
   // Flotilla's quoting reads `\\` between single quotes as one backslash, which would change JSON text.
-  const isJson = own.kind === "redis" && nameOf(own.args).startsWith("json.");
-  if (own.kind !== "usage" && !isInTransaction && !isJson) return own;
+  const changesJson = own.kind === "redis" && nameOf(own.args).startsWith("json.") && line.includes("\\\\");
+  if (own.kind !== "usage" && !isInTransaction && !changesJson) return own;
   const [prefix, times = "1", redis] = PREFIX.exec(line)!;
   const rest = line.slice(prefix.length);
   const split = splitLine(rest);
