@@ -24,8 +24,8 @@ const startServer = serverPerTest();
 
 /** Commands that 0.1.0 refused, and that work today. */
 const ADDED = new Set(["select 1", "config set save x"]);
-/** The announced version, and a function that scripts lacked. */
-const CHANGED_BY_REDIS_74 = /^lolwut|os\.clock/;
+/** The announced version and modules, and a function that scripts lacked. */
+const EXTENDED = /^lolwut|^module list$|os\.clock/;
 
 /** Replies in which 0.2.0 formatted numbers unlike Redis 7.2. */
 const CORRECTED = new Map([
@@ -67,7 +67,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
       // The cases expect an empty slow log, but on a busy machine SLOWLOG RESET itself may be slow.
       await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
       for (const [command, reply] of released[list]) {
-        if ((featureLevel === 1 && ADDED.has(command)) || CHANGED_BY_REDIS_74.test(command)) continue;
+        if ((featureLevel === 1 && ADDED.has(command)) || EXTENDED.test(command)) continue;
         client.raw.write(`${command}\r\n`);
         // A command such as SUBSCRIBE has several replies.
         const expected = Buffer.from(reply);
