@@ -203,3 +203,23 @@ test("a leaderless keyspace refuses every command of both types", async () => {
     );
   expect(await connection.call("EXISTS", "1")).toBe(":0");
 });
+
+test.each([
+  ["documents", "6", (key: string) => ["JSON.SET", key, "$", `["${"x".repeat(500)}"]`]],
+  ["filters", "7", (key: string) => ["BF.MADD", key, "a", "b", "c", "d"]],
+])("a cache evicts old %s", async (_, database, write) => {
+  using connection = await RespClient.connect(first);
+  await client.createKeyspace(database);
+  await client.limitKeyspace(database, { bytes: 16_384, whenFull: "evict" });
+  await eventually(
+    "the node knows the keyspace",
+    10_000,
+    async () => (await connection.call("SELECT", database)) === "+OK",
+  );
+  const keys = Array.from({ length: 200 }, (_, i) => `key${i}`);
+  const replies = await connection.pipeline(keys.map(write));
+  expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
+  const count = async () => Number((await connection.call("EXISTS", ...keys)).slice(1));
+  await eventually("half of the keys are evicted", 10_000, async () => (await count()) < 100);
+  expect(await count()).toBeGreaterThan(5);
+});
