@@ -87,7 +87,7 @@ describe.skipIf(redis8 === undefined)("with Redis 8.8", () => {
       apply: async () => ({ kind: "refused", error: "ERR syntax error", at: 0 }),
       run: ask,
     };
-    const source = { connect: () => connect(redis) };
+    const source = { connect: () => connect(redis), filterDefaults: new Map() };
     const applier = new Applier(job, target as unknown as Target, source as unknown as Source, []);
     await expect(applier.apply([unitOfValue(0, wordsOf(...command))])).rejects.toThrow(
       /BITOP .* does not have the option DIFF. Change the programs/,
