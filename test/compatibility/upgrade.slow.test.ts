@@ -7,6 +7,7 @@ import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { open } from "../../src/storage/open.ts";
 import { Project } from "../package/runtimes.ts";
 import { eventually } from "../support/eventually.ts";
+import { IS_NIGHTLY } from "../support/rounds.ts";
 import { endOfReply } from "../support/server/random/replies.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
@@ -87,8 +88,10 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
   test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {
     using data = await unpackReleased(commit, "three");
     await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
-    const runClient = async (library: string, prefix: string) => {
-      const programs = CLIENT_PROGRAMS.slice(0, featureLevel);
+    // In a mixed cluster, only the nightly run tries all programs with every release.
+    const inMixedCluster = IS_NIGHTLY || featureLevel === RELEASES.length ? featureLevel : 1;
+    const runClient = async (library: string, prefix: string, count: number = featureLevel) => {
+      const programs = CLIENT_PROGRAMS.slice(0, count);
       expect(await runProgram(library, programs, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
     };
     await nodes.start(main);
@@ -96,9 +99,9 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
     await runClient(project.packageDirectory, "before-");
     const client = await nodes.connect();
     await nodes.upgrade(0);
-    await runClient(root, "mixed-");
+    await runClient(root, "mixed-", inMixedCluster);
     await nodes.upgrade(1);
-    await runClient(project.packageDirectory, "new-");
+    await runClient(project.packageDirectory, "new-", inMixedCluster);
     await client.put("mixed", "yes");
 
     await nodes.stop();

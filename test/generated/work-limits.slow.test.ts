@@ -5,6 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { IS_NIGHTLY } from "../support/rounds.ts";
+import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
@@ -27,6 +28,9 @@ const cluster = sharedCluster({
   // A node that keeps freed memory avoids most page faults of large values, but that hides some growth.
   wrappers: IS_NIGHTLY ? {} : { n1: ["env", "MIMALLOC_PURGE_DELAY=10000"] },
 });
+const SEED = testSeed("work limits");
+/** Only the nightly run sends every variant. Other runs send the unchanged sample and half of the rest. */
+const isChosen = (_: unknown, at: number): boolean => IS_NIGHTLY || at === 0 || (at + SEED) % 2 === 0;
 /** The requests that were refused for their syntax. Only the nightly run repeats them with the next shape. */
 const malformed = new Set<string>();
 const SAMPLES = COMMAND_SAMPLES.filter(({ command }) => !DISRUPTIVE.test(command.name));
@@ -67,7 +71,7 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         // XREADGROUP changes the keys that it reads.
         const sources = KEYS.filter((_, at) => sample.keyUses[at] === "read" && name !== "xreadgroup");
         const excesses: string[] = [];
-        for (const { change, words } of heavyCommands(sample, KEYS, shape)) {
+        for (const { change, words } of heavyCommands(sample, KEYS, shape).filter(isChosen)) {
           const request = `${sample.text}: ${change}`;
           if (malformed.has(request) && !IS_NIGHTLY) continue;
           // A command that names no key, such as SCAN, may use both.

@@ -7,7 +7,7 @@ import { runApart, runMany } from "./runs/many-runs.ts";
 import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "./runs/options.ts";
 import { type RunResult, simulate } from "./simulation.ts";
 
-const RUNS = rounds(8, 30);
+const RUNS = rounds(6, 30);
 
 /** Runs the simulator, and throws an error with the problem and the command that shows it. */
 async function run(options: SimulationOptions): Promise<RunResult> {
