@@ -108,9 +108,7 @@ export class DocumentClients {
 
   async #create(connection: RedisConnection): Promise<void> {
     const command = [...this.#creations][this.#options.random.below(this.#creations.size)]!;
-    const outcome = await this.#write(connection, [command]).catch((error: Error) => {
-      if (error.message !== NOT_YET_IN_MULTI) throw error;
-    });
+    const outcome = await this.#write(connection, [command]);
     if (outcome !== "committed") return;
     if (this.#level < levelOf("documents").level)
       throw new Error(`${command[0]} has succeeded at feature level ${this.#level}`);
@@ -138,7 +136,7 @@ export class DocumentClients {
       ...(commands.length === 1 ? [commands] : []),
     ];
     const form = forms[random.below(forms.length)]!;
-    const { outcome, reply } = await exchange(connection, form);
+    const { outcome, reply } = await exchange(connection, form).catch(abortedIfNotYetInMulti);
     observe(`${connection.name}: ${commands[0]!.join(" ")} by ${form[0]![0]}: ${outcome}`);
     // A leader may learn of the level later than the node that has queued the commands.
     if ([reply].flat().every(isLevelRefusal)) {
@@ -158,7 +156,7 @@ export class DocumentClients {
       ["BF.MEXISTS", this.#filter, ...asked, "first"],
       ["BF.CARD", this.#filter],
       ["EXEC"],
-    ]);
+    ]).catch(abortedIfNotYetInMulti);
     this.#options.observe(`${connection.name}: read the document and the filter: ${outcome}`);
     if (outcome !== "committed") return false;
     expectNoError(reply);
@@ -184,6 +182,12 @@ export class DocumentClients {
     this.#seen = ids;
     return true;
   }
+}
+
+/** A node refuses to queue the commands until it has learned of the level, even if others already use it. */
+function abortedIfNotYetInMulti(error: Error): { outcome: Outcome; reply: Reply } {
+  if (error.message !== NOT_YET_IN_MULTI) throw error;
+  return { outcome: "aborted", reply: "" };
 }
 
 function expectNoError(reply: Reply): void {
