@@ -104,6 +104,13 @@ async function stateOf(client: Client, prefix: string): Promise<Record<string, u
   return state;
 }
 
+/** The preview ignores when the consumers of a stream were last seen. The restored state must have it. */
+function differs(a: unknown, b: unknown): boolean {
+  const withoutSeenTimes = (state: unknown): unknown =>
+    JSON.parse(JSON.stringify(state, (name, value) => (name === "seen-time" ? undefined : value)));
+  return !Bun.deepEquals(withoutSeenTimes(a), withoutSeenTimes(b));
+}
+
 /** Keys inside and outside of the prefix `in:`. Those with a hash tag keep their pages in a rename. */
 function randomCommand(random: Random): CommandArgument[] {
   const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]!;
@@ -202,7 +209,7 @@ test.each([
         create: keys.length - replace,
         replace,
         differences: {
-          count: keys.filter((key) => key in before && !Bun.deepEquals(before[key], state[key])).length,
+          count: keys.filter((key) => key in before && differs(before[key], state[key])).length,
         },
         written: keys.length,
       });
