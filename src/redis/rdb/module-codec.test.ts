@@ -57,6 +57,17 @@ test("other encodings, other types and invalid documents are refused", () => {
   expect(read(documentId(3), 5, compressedRun(30_000_000), 0)).toMatch(TOO_LARGE);
 });
 
+test("a payload that RedisJSON 8.8.0 wrote, with each type of array, has the text that was stored", async () => {
+  const payload = await Bun.file(`${import.meta.dir}/testdata/redisjson-8.8.dump`).bytes();
+  const [text] = decodePayload(payload, (value) => [...(value as RdbDocument).elements]);
+  expect(fromUtf8(text!)).toBe(
+    '{"b":[true,false,null,{},[]],"2":"é\\n😀","numbers":[1,1.0,-0.0,0.1,1e300,18446744073709551615],' +
+      '"signed":[[-1],[-300],[-70000],[-9223372036854775808]],' +
+      '"unsigned":[[200],[40000],[3000000000],[18446744073709551615]],' +
+      '"floats":[[1.0,100.125],[131072.0],[100000.5],[0.1]]}',
+  );
+});
+
 /** The untagged items are examples of RFC 8949, appendix A. */
 const EXAMPLES: readonly (readonly [hex: string, text: string])[] = [
   ["17", "23"],

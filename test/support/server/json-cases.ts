@@ -1,4 +1,4 @@
-/** Commands on JSON documents in RESP2. The replies are derived from the source of RedisJSON 8.8. */
+/** Commands on JSON documents in RESP2. RedisJSON 8.8.0 gives the same replies, except where documented. */
 import type { TextCase } from "./redis-cases.ts";
 
 const OK = "+OK\r\n";
