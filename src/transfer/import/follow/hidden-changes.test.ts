@@ -25,3 +25,29 @@ test.each([
     expected,
   );
 });
+
+test.each([
+  [["JSON.SET", "k", '$[" a"]', "1"], true],
+  [["JSON.TOGGLE", "k", "$[?(@.a == ' x')].b"], true],
+  [["JSON.MSET", "j", "$", "1", "k", '$["b", " a"]', "1"], true],
+  [["JSON.SET", "k", '$[?(@.a == "x y" && @.b)]', '[" a"]'], false],
+  [["JSON.MSET", "j", "$", '[" a"]', "k", "$", "1"], false],
+  [["JSON.STRAPPEND", "k", `"a, ' b"`], false],
+  [["JSON.ARRPOP", "k", "FORMAT", "EXPAND", '$[" a"]'], true],
+  [["JSON.DEL", "k", '$[?(@ =~ "\\\\d" || @ == 1)]'], true],
+  [["JSON.DEL", "k", `$[?(@ =~ "it's" || @ == 1)]`], true],
+  [["JSON.DEL", "k", `$[?(@ =~ "(?i)^a$" || @ == 'b')]`], false],
+  [["JSON.CLEAR", "k", "$[?(@[?($.a)])]"], true],
+  [["JSON.CLEAR", "k", "$[?(@.a == $.a)].b[?(@.c)]"], false],
+  [["JSON.MERGE", "k", "$..a", "{}"], true],
+  [["JSON.MERGE", "k", "$.*.a", "{}"], false],
+  [["JSON.DEL", "k", "$.a[2, -2]"], true],
+  [["JSON.FORGET", "k", "$..*..[0]"], true],
+  [["JSON.DEL", "k", "$..a[0]"], false],
+  [["JSON.DEL", "k", '$["a","b"]'], false],
+  [["JSON.SET", "k", "$..a[2,-2]", "1"], false],
+  [["JSON.DEL", "k"], false],
+  [["SET", "k", '$[" a"]'], false],
+])("after %j, a document may differ from the source: %p", (words, expected) => {
+  expect(possibleDifference({ name: words[0]!, args: wordsOf(...words) }) !== undefined).toBe(expected);
+});

@@ -1,7 +1,9 @@
 /**
  * Recognizes the programs whose changes Redis does not fully propagate. A real replica differs from its
- * primary after them too, so the import can only warn.
+ * primary after them too, so the import can only warn. It also warns of the JSON paths that Redis evaluates
+ * incorrectly, because the target does not imitate those errors.
  */
+import { nameOfBytes } from "../../../lib/bytes.ts";
 import { upper, type Words, type Write } from "./units.ts";
 
 /**
@@ -16,7 +18,28 @@ export function possibleDifference({ name, args }: Pick<Write, "name" | "args">)
     return "uses DELREF. If such a command names only entries that are already deleted, Redis does not propagate it, and the copy keeps their pending ids; XAUTOCLAIM removes them";
   if (name === "BITFIELD" && hasOption("FAIL"))
     return "uses OVERFLOW FAIL. If all writes of such a command fail, Redis still pads the value with zero bytes, but does not propagate that; the copy may lack the padding, or a key that has nothing else";
+  if (name.startsWith("JSON.") && pathsOf(name, args).some((path) => mayEditDifferently(name, path)))
+    return "has a path with which Redis may change other values than Flotilla; compare the documents of this command with JSON.GET";
   return undefined;
+}
+
+function pathsOf(name: string, args: Words): readonly string[] {
+  if (name === "JSON.MSET") return args.filter((_, at) => at % 3 === 2).map((path) => nameOfBytes(path));
+  if (name === "JSON.STRAPPEND" && args.length === 3) return [];
+  const path = args[name === "JSON.ARRPOP" && upper(args[2]) === "FORMAT" ? 4 : 2];
+  return path === undefined ? [] : [nameOfBytes(path)];
+}
+
+/** Recognizes the differences of paths that `docs/reference/json.md` lists. It may report a harmless path. */
+function mayEditDifferently(name: string, path: string): boolean {
+  const descents = path.split("..").length - 1;
+  if (name === "JSON.MERGE" && descents > 0) return true;
+  const mayRepeatElement = descents > 1 || /\d *,/.test(path);
+  if ((name === "JSON.DEL" || name === "JSON.FORGET") && mayRepeatElement) return true;
+  const hasLeadingSpace = /[[(,=<>~] *["'] /.test(path);
+  const hasEscapeInPattern = /=~ *(["'])[^"'\\]*(?!\1)["'\\]/.test(path);
+  const laterFilters = path.split(/\[ *\?/).slice(2);
+  return hasLeadingSpace || hasEscapeInPattern || laterFilters.some((filter) => filter.includes("$"));
 }
 
 /**
