@@ -170,8 +170,8 @@ export class FetchedKeys implements StoredKeys {
   }
 
   /** Whether the run would have been the same with all that is fetched now. */
-  confirms({ guesses, others, hasFailed, roomBytes }: Misses): boolean {
-    if (hasFailed || !others.every((need) => this.has(need))) return false;
+  confirms({ guesses, others, errors, roomBytes }: Misses): boolean {
+    if (errors > 0 || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {
       const fetched = this.#keys.get(need);
       if (fetched === undefined || fetched.entry !== undefined) return false;

@@ -4,9 +4,9 @@ import { KeyMap } from "./key-map.ts";
 
 /**
  * A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the
- * first ones can be caught.
+ * first ones can be caught. `prefetchElements` uses up to about half of them.
  */
-const ERRORS_MAX = 1000;
+const ERRORS_MAX = 2000;
 const NOT_FETCHED = "the coordinator has not fetched the data yet";
 
 /** What one run of a request has used although the batch had not fetched it. */
@@ -28,9 +28,9 @@ export class Misses {
     this.#guessesLeft = guessesMax;
   }
 
-  /** Whether the run has continued on data that no guess can confirm. */
-  get hasFailed(): boolean {
-    return this.#errors > 0;
+  /** How often the run has continued on data that no guess can confirm. */
+  get errors(): number {
+    return this.#errors;
   }
 
   /** Keeps the run from being confirmed. */

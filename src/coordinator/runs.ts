@@ -217,6 +217,7 @@ export class Runs {
       wallMs: () => clock.read(),
       reports: [] as (() => void)[],
       waits: [],
+      failedReads: () => misses.errors,
       isInDoubt: () =>
         this.isProvisional ||
         !this.#keys.confirms(misses) ||

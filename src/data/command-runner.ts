@@ -58,6 +58,8 @@ export interface Trial {
   readonly reports: (() => void)[];
   /** For the leaders of the keys of a blocking command, without the shards. */
   readonly waits: Omit<KeyWait, "shard">[];
+  /** How many reads of this run have failed because their data was not fetched. */
+  failedReads(): number;
   /** Whether this run or an earlier one of its batch has used unfetched data. */
   isInDoubt(): boolean;
   /**

@@ -128,6 +128,28 @@ test("the round trips of a step do not grow with the number of its collections",
   expect(requests.filter(({ kind }) => kind === "lockKeys").length).toBeLessThan(8 * SHARDS);
 });
 
+test("the round trips of a step do not grow with the number of its elements", async () => {
+  const connect = await start(1, { timings: TIMINGS });
+  using client = await connect();
+  const fields = Array.from({ length: 20_000 }, (_, i) => `field${i}`);
+  await client.call("HSET", B, ...fields.flatMap((field) => [field, "x".repeat(200)]));
+  await client.call("BF.RESERVE", C, "0.001", "2000000");
+  expect(await client.call("BF.LOADCHUNK", C, "3000001", "@".repeat(3_000_000))).toBe("+OK");
+  const some = fields.filter((_, i) => i % 400 === 0);
+  const requests = intercept();
+  for (const [command, reply] of [
+    [["HSET", B, ...some.flatMap((field) => [field, "y".repeat(200)])], ":0"],
+    [["BF.MADD", C, ...some], `*50${"\r\n:1".repeat(50)}`],
+  ] as const) {
+    requests.length = 0;
+    const replies = await client.pipeline([["MULTI"], ["SET", A, "1"], [...command], ["EXEC"]]);
+    expect(replies.at(-1)).toBe(`*2\r\n+OK\r\n${reply}`);
+    // One request for the key, and at most one for each level of its tree.
+    const fetches = requests.filter(({ kind, shard }) => kind === "lockKeys" && shard !== 0);
+    expect(fetches.length, command[0]).toBeLessThanOrEqual(4);
+  }
+});
+
 test("many slow steps do not hold their locks until other requests fail", async () => {
   const clock = systemClock();
   const connect = await start(1, { timings: TIMINGS, clock });

@@ -1,5 +1,6 @@
 import { isMultiBlock, type Step } from "../../../protocol/client/call-codec.ts";
 import { BloomFilter } from "../../data/bloom/filter.ts";
+import type { Trial } from "../../data/command-runner.ts";
 import { DataError } from "../../data/errors.ts";
 import { openHash } from "../../data/hash.ts";
 import { openSet } from "../../data/set.ts";
@@ -15,6 +16,11 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
  */
 const MISSES_MAX = 1000;
 
+interface Run {
+  readonly transaction: Transaction;
+  readonly trial: Trial | undefined;
+}
+
 /** Reads the pages of one element, which is given by its arguments, such as a field and its value. */
 type LookUp = (element: Arguments) => void;
 
@@ -23,20 +29,24 @@ type LookUp = (element: Arguments) => void;
  * command ends at its first miss, and would need a run for each page. So this function looks each element up.
  * It executes no command, and so cannot write.
  */
-export function prefetchElements(step: Step, commands: CommandFinder, transaction: Transaction): void {
-  const { scope } = transaction;
+export function prefetchElements(step: Step, commands: CommandFinder, run: Run): void {
   for (const args of isMultiBlock(step) ? step.commands : [step]) {
     const command = commandOf(commands, args);
     const [first, width] = command?.row.elements?.(args) ?? [args.length, 1];
     // The command itself fetches the page of a single element. But an item of a Bloom filter has several
     // pages.
     const fewest = command?.row.group === "bloom" ? 1 : 2;
-    if (first + fewest * width > args.length || scope.misses >= MISSES_MAX) continue;
-    const lookUp = attempt(() => open(transaction, command!, args[1]!));
+    if (first + fewest * width > args.length || missesOf(run) >= MISSES_MAX) continue;
+    const lookUp = attempt(() => open(run.transaction, command!, args[1]!));
     if (lookUp === undefined) continue;
-    for (let at = first; at + width <= args.length && scope.misses < MISSES_MAX; at += width)
+    for (let at = first; at + width <= args.length && missesOf(run) < MISSES_MAX; at += width)
       attempt(() => lookUp(args.slice(at, at + width)));
   }
+}
+
+/** The reads that have failed because their data is on the disk or, for the coordinator, in another group. */
+export function missesOf({ transaction, trial }: Run): number {
+  return trial === undefined ? transaction.scope.misses : trial.failedReads();
 }
 
 /** Returns `undefined` if the key is missing. */

@@ -52,7 +52,7 @@ import { withDeferredReports, withoutReports } from "./deferred-reports.ts";
 import { type CommandFinder, commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution, type ExecutionInput } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
-import { prefetchElements } from "./prefetch-elements.ts";
+import { missesOf, prefetchElements } from "./prefetch-elements.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
 import { type Outcome, runSingleStep } from "./single-step.ts";
 import { drawSeed, StepRandom } from "./step-random.ts";
@@ -364,7 +364,7 @@ export class RedisRunner implements CommandRunner {
       const failure = execution.endStep();
       if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);
       this.#checkReply(this.#reply.length);
-      if (scope.misses > 0) prefetchElements(step, this.#node, run.transaction);
+      if (missesOf(run) > 0) prefetchElements(step, this.#node, run);
       else execution.checkGrowth();
     } finally {
       scope.allowMisses(false);

@@ -71,7 +71,7 @@ const OF_COORDINATOR: readonly Mutant[] = [
     "if (false) this.#missing()",
   ),
   mutant("blind-write-takes-no-lock", FETCHED_KEYS, "has: (): boolean => true", "has: (): boolean => false"),
-  mutant("pcall-hides-a-missing-page", FETCHED_KEYS, "if (hasFailed || ", "if ("),
+  mutant("pcall-hides-a-missing-page", FETCHED_KEYS, "if (errors > 0 || ", "if ("),
   mutant(
     "batch-ignores-watched-keys",
     FETCHED_KEYS,
