@@ -308,6 +308,17 @@ test("import --follow loads both types from the snapshot, and replays their comm
   expect(await stateOf(copy.client)).toEqual(await stateOf(original.client));
 });
 
+test("import --follow divides a short JSON.MSET whose documents are too large for one transaction", async () => {
+  await using copy = await startNode();
+  const keys = ["a", "b", "c"];
+  const document = JSON.stringify({ n: 1, text: "x".repeat(4_500_000) });
+  for (const key of keys) await copy.client.command(["JSON.SET", key, "$", document]);
+  const snapshot = await exported(copy.client, "large.rdb");
+  await copy.client.command(["FLUSHALL"]);
+  await followed(copy.client, snapshot, [["JSON.MSET", ...keys.flatMap((key) => [key, "$.n", 2])]]);
+  expect(await copy.client.command<string[]>(["JSON.MGET", ...keys, "n"])).toEqual(["2", "2", "2"]);
+});
+
 test("below feature level 6, RESTORE and imports refuse both types, and write nothing", async () => {
   await using old = await startNode({ program: LEVEL_5 });
   for (const key of ["document", "filter"]) {

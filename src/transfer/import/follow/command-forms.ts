@@ -20,7 +20,6 @@ const DIVISIBLE = new Map<string, readonly [head: number, step: number, itemsMax
   ),
   ...["HSET", "HMSET", "ZADD"].map((name) => [name, [2, 2]] as const),
   ["MSET", [1, 2]],
-  ["JSON.MSET", [1, 3]],
   ["BF.MADD", [2, 1, FILTER_ITEMS_MAX]],
   ["BF.INSERT", [3, 1, FILTER_ITEMS_MAX]],
 ]);
@@ -44,6 +43,8 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
         : [args];
     case "MSETEX":
       return singleSets(args);
+    case "JSON.MSET":
+      return singleDocuments(args);
     case "EXPIRE":
     case "PEXPIRE":
       return args.length === 3
@@ -118,6 +119,18 @@ function singleSets(args: Words): readonly Words[] {
   return sets;
 }
 
+/**
+ * One JSON.MSET for each key, because each edited document counts with its full size toward the limit of a
+ * transaction. The paths of a key stay together, because they all select from the document before the
+ * command.
+ */
+function singleDocuments(args: Words): readonly Words[] {
+  const assignments: Words[] = [];
+  for (let at = 1; at < args.length; at += 3) assignments.push(args.slice(at, at + 3));
+  const byKey = Map.groupBy(assignments, ([key]) => nameOfBytes(key!));
+  return Array.from(byKey.values(), (ofKey) => [args[0]!, ...ofKey.flat()]);
+}
+
 /** Redis takes chunks of 16 MiB. The iterator of a chunk follows from its end, so any cut works. */
 function smallerChunks([name, key, iterator, data]: Words): readonly Words[] {
   const start = Number(upper(iterator)) - data!.length;
@@ -143,9 +156,5 @@ function divided(name: string, args: Words): readonly Words[] {
     { length: Math.ceil((args.length - head) / step) },
     (_, item) => head + item * step,
   );
-  const itemAt = (start: number): Words => args.slice(start, start + step);
-  if (name !== "JSON.MSET") return [...inPieces(args.slice(0, head), starts, itemAt, itemsMax)];
-  // All paths of a key select from the document before the command, so they must stay in one piece.
-  const byKey = Map.groupBy(starts, (start) => nameOfBytes(args[start]!));
-  return [...inPieces(args.slice(0, head), byKey.values(), (ofKey) => ofKey.flatMap(itemAt))];
+  return [...inPieces(args.slice(0, head), starts, (start) => args.slice(start, start + step), itemsMax)];
 }

@@ -19,7 +19,7 @@ export function possibleDifference({ name, args }: Pick<Write, "name" | "args">)
   if (name === "BITFIELD" && hasOption("FAIL"))
     return "uses OVERFLOW FAIL. If all writes of such a command fail, Redis still pads the value with zero bytes, but does not propagate that; the copy may lack the padding, or a key that has nothing else";
   if (name.startsWith("JSON.") && pathsOf(name, args).some((path) => mayEditDifferently(name, path)))
-    return "has a path with which Redis may change other values than Flotilla; compare the documents of this command with JSON.GET";
+    return "has a path with which Redis may change other values than Flotilla; compare the document in both servers with JSON.GET";
   return undefined;
 }
 

@@ -4,9 +4,11 @@ import { testSeed } from "../../../../test/support/seed.ts";
 import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
 import { JobError } from "../../job.ts";
+import { inBlocks } from "./blocks.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { ATOMIC_KEYS_MAX, type StreamPosition, UnitReader } from "./unit-reader.ts";
 import type { Unit } from "./units.ts";
+import { weightOf } from "./units.ts";
 
 const SEED = testSeed(import.meta.file);
 const START = { offset: 1000, database: 0 };
@@ -194,16 +196,26 @@ test("many items for a filter, and many documents, are divided into commands tha
   const items = Array<string>(1200).fill("a");
   expect(lengths("BF.MADD", "key", ...items)).toEqual([502, 502, 202]);
   expect(lengths("BF.INSERT", "key", "CAPACITY", "9", "ITEMS", ...items)).toEqual([505, 505, 205]);
-  const assignments = Array.from({ length: 2001 }, (_, at) => [`key${at}`, "$", "1"]);
-  expect(lengths("JSON.MSET", ...assignments.flat())).toEqual([6001, 4]);
+  expect(lengths("JSON.MSET", "a", "$", "1", "b", "$", "1")).toEqual([4, 4]);
 });
 
 test("a divided JSON.MSET keeps the paths of a key together, because they select before any is written", () => {
-  const large = `"${"x".repeat(1_100_000)}"`;
-  const command = ["JSON.MSET", "a", "$[?@.n==0].n", large, "b", "$", "1", "a", "$[?@.n==0].m", "1"];
+  const command = ["JSON.MSET", "a", "$[?@.n==0].n", "1", "b", "$", "1", "a", "$[?@.n==0].m", "1"];
   const [unit] = new UnitReader(0, START, findKeys).read(streamOf([command]), RECEIVED_MS);
   expect(unit!.writes.map(({ args }) => args.filter((_, at) => at % 3 === 1).map(nameOfBytes))).toEqual([
     ["a", "a"],
     ["b"],
   ]);
+});
+
+test("a BF.MADD that would stall the target is never sent whole, but in blocks of 500 items", () => {
+  const unitOf = (items: number) =>
+    new UnitReader(0, START, findKeys).read(
+      streamOf([["BF.MADD", "key", ...Array(items).fill("a")]]),
+      RECEIVED_MS,
+    )[0]!;
+  expect(unitOf(10_000).isOversized).toBeUndefined();
+  const { isOversized, writes } = unitOf(50_000);
+  expect(isOversized).toBe(true);
+  expect([...inBlocks(writes, weightOf)]).toHaveLength(100);
 });

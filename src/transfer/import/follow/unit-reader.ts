@@ -7,7 +7,7 @@ import { JobError } from "../../job.ts";
 import { formsOf } from "./command-forms.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { CommandReader, type StreamCommand } from "./command-reader.ts";
-import { type Unit, upper, type Words, type Write } from "./units.ts";
+import { filterItemsOf, type Unit, upper, type Words, type Write } from "./units.ts";
 
 /** A place in a stream at which a reader can begin. */
 export interface StreamPosition {
@@ -44,7 +44,9 @@ export class UnitReader {
   /** The units of the current transaction. Those from `#openFrom` on may take more writes. */
   #units: (Unit & { kind: Unit["kind"]; readonly writes: Write[] })[] = [];
   #openFrom = 0;
-  /** The keys of those units. A key counts once for each write that names it. */
+  /**
+   * The keys of those units. A key counts once for each write that names it, and a filter once for each item.
+   */
   #keyCount = 0;
 
   constructor(primary: number, position: StreamPosition, findKeys: KeyFinder) {
@@ -102,7 +104,7 @@ export class UnitReader {
   #add(name: string, args: Words, id: number): void {
     const place = { primary: this.#primary, database: this.#database };
     const found = SPECIAL.has(name) || isCopyToDatabase(name, args) ? undefined : this.#findKeys(args);
-    this.#keyCount += found?.keys.length || 1;
+    this.#keyCount += filterItemsOf({ name, args }) || found?.keys.length || 1;
     if (found === undefined) {
       const at = FIRST_KEY.get(name) ?? 1;
       this.#openFrom = this.#units.push({

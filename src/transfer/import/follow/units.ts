@@ -40,11 +40,18 @@ export const ROUND_WEIGHT = 3 * 1024 * 1024;
 const ARGUMENT_WEIGHT = 64;
 /** A byte of a payload takes the target this much more time than a byte of a string. */
 const PAYLOAD_WEIGHT = 8;
+/** What an item of a Bloom filter counts in addition, because it changes a page for each of its bits. */
+const FILTER_ITEM_WEIGHT = 512;
 
 export function weightOf({ name, args }: Pick<Write, "name" | "args">): number {
-  let weight = 0;
+  let weight = FILTER_ITEM_WEIGHT * filterItemsOf({ name, args });
   for (const { length } of args) weight += ARGUMENT_WEIGHT + length;
   return name === "RESTORE" ? PAYLOAD_WEIGHT * weight : weight;
+}
+
+/** How many items a write adds to a Bloom filter. The options of BF.INSERT count too. */
+export function filterItemsOf({ name, args }: Pick<Write, "name" | "args">): number {
+  return name === "BF.ADD" || name === "BF.MADD" || name === "BF.INSERT" ? args.length - 2 : 0;
 }
 
 export function weightOfUnit({ writes }: Unit): number {
