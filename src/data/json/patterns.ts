@@ -16,6 +16,9 @@ const KEPT_PATTERNS_MAX = 16;
 /** What the work meter is charged for a step of a match, and for a compilation. */
 const STEP_BYTES = 64;
 const COMPILATION_BYTES = 1024 * 1024;
+/** A repetition with its largest count, quoted text, an escape, a character class, or any other character. */
+const TOKEN =
+  /\{(?:\d+,)?(\d+),?\}|\\Q(.*?)(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|./gs;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -45,8 +48,10 @@ export class Patterns {
       throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
     const source = fromUtf8(pattern);
     if (!this.#compiled.has(source)) {
-      const expression = compile(source);
-      if (expression !== undefined && expression.programSize() > INSTRUCTIONS_MAX)
+      // Compiling 500 bytes of repetitions can take 150 MiB, so an estimate refuses the worst ones first.
+      const isFarTooLarge = estimatedSize(source) > 2 * INSTRUCTIONS_MAX;
+      const expression = isFarTooLarge ? undefined : compile(source);
+      if (isFarTooLarge || (expression?.programSize() ?? 0) > INSTRUCTIONS_MAX)
         throw new JsonError(
           `ERR a regular expression may compile to at most ${INSTRUCTIONS_MAX} instructions`,
         );
@@ -56,6 +61,24 @@ export class Patterns {
     }
     return this.#compiled.get(source);
   }
+}
+
+/** The number of tokens in an expression, with each repetition written out. */
+function estimatedSize(source: string): number {
+  const groupStarts: number[] = [];
+  let size = 0;
+  /** The size before the item that a repetition would repeat. */
+  let itemStart = 0;
+  for (const [token, count, quotedText] of source.matchAll(TOKEN)) {
+    if (count !== undefined) {
+      size = itemStart + (size - itemStart) * Number(count);
+      continue;
+    }
+    if (token === "(") groupStarts.push(size);
+    itemStart = token === ")" ? (groupStarts.pop() ?? 0) : size;
+    size += quotedText?.length ?? 1;
+  }
+  return size;
 }
 
 function compile(source: string): RE2JS | undefined {

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
 import { WORK_LIMITS, workMeter } from "../../../test/support/work-meters.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -115,6 +115,22 @@ test.each([
   ['$[?@ =~ "a{900}b"]', "too complex for a string of 20000 bytes"],
 ])("path %# exceeds a limit", (path, message) => {
   expect(() => matchesOf(path, documentOf(`["${"a".repeat(20_000)}"]`))).toThrow(message);
+});
+
+test.each([
+  `(?:${"()".repeat(250)}){1000}`,
+  `((${"a".repeat(490)}){1,30}){30,}`,
+  `(${"a".repeat(480)}[(][](][[:word:](]\\(){1000}`,
+  `(${"a".repeat(490)}\\Q(\\E){1000}`,
+])("the large expression %# is refused before it is compiled", (pattern) => {
+  using compile = spyOn(require("re2js").RE2JS, "compile");
+  expect(() => matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toThrow("instructions");
+  expect(compile).not.toHaveBeenCalled();
+});
+
+test("repetitions that follow each other do not multiply the size of an expression", () => {
+  const pattern = `${"([0-9a-f]{1,4}:){0,7}".repeat(20)}\\x{2000}{0,100}a`;
+  expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toHaveLength(1);
 });
 
 test("an expression that makes a backtracking engine hang is no problem", () => {
