@@ -115,6 +115,8 @@ const EVENTS = {
   "bf.add": { type: "bloom", class: undefined },
   "bf.loadchunk": { type: "bloom", class: undefined },
   "bf.reserve": { type: "bloom", class: undefined },
+  /** Precedes a `json.del` that deletes its key only because the document has become empty. */
+  "json.emptied": { type: "json", class: undefined },
 
   /** `FLUSH_EVENT` */
   flushdb: { type: "any", class: undefined },

@@ -79,6 +79,9 @@ test("an archive gets format 3 with the first such key, and restores any moment 
   const timeMs = await moment();
   await client.command(["JSON.DEL", "document:large"]);
   await client.command(["DEL", "filter:large"]);
+  // Like a list, a document that has lost its last element does not come back.
+  await client.command(["JSON.SET", "emptied", "$", '{"job":1}']);
+  await client.command(["JSON.DEL", "emptied", "$.job"]);
   await untilCurrent(store);
   expect([await formatOf(store, MANIFEST_FILE), await formatOf(store, ARCHIVE_FILE)]).toEqual([1, 3]);
 

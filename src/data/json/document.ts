@@ -38,12 +38,11 @@ export function openDocument(transaction: Transaction, key: Uint8Array): Documen
   if (entry === undefined) return undefined;
   if (typeOf(entry) !== "json") throw wrongType();
   noteRead(transaction, key);
-  return { root: rootOf(textOfMetadata(entry.value)), deadline: entry.expiresAt, revision: entry.revision };
-}
-
-/** A view of the canonical text in the value of a document's key. */
-export function textOfMetadata(metadata: Uint8Array): Uint8Array {
-  return metadata.subarray(STATE_OFFSET);
+  return {
+    root: rootOf(entry.value.subarray(STATE_OFFSET)),
+    deadline: entry.expiresAt,
+    revision: entry.revision,
+  };
 }
 
 /** Replaces whatever the key holds with a copy of `text`, which must be a result of `normalizeJson`. */

@@ -59,7 +59,7 @@ export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
     ...ADD,
     summary: "Sets the values at a path, or creates a JSON document.",
     differences: ["The options `FPHA` and `FORMAT BSON` are refused.", TOO_DEEP],
-    syntax: "key path value [NX | XX]",
+    syntax: "key path value [NX | XX] [FORMAT (STRING | JSON)]",
     execute: set,
   },
   {
@@ -83,7 +83,7 @@ export const JSON_WRITE_COMMANDS: readonly CommandRow[] = jsonCommands([
       TOO_DEEP,
       "If one match contains another, the inner one is merged first. Redis begins with the outer one.",
     ],
-    syntax: "key path value",
+    syntax: "key path value [FORMAT (STRING | JSON)]",
     execute: mergePatch,
   },
   DELETE,
@@ -217,9 +217,10 @@ function deleteValues(transaction: Transaction, key: Uint8Array, path: Path): nu
   const count = targets.length;
   if (count === 0) return 0;
   const splices = path.segments.length === 0 ? undefined : deleteWithin(root, targets.reverse(), work);
-  if (splices === undefined || root.end + growthOf(splices) === "{}".length)
+  if (splices === undefined || root.end + growthOf(splices) === "{}".length) {
+    if (splices !== undefined) transaction.notify(key, "json.emptied");
     transaction.delete(key, "json.del");
-  else editDocument(transaction, key, document, splices, "json.del");
+  } else editDocument(transaction, key, document, splices, "json.del");
   return count;
 }
 
