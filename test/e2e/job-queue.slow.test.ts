@@ -13,9 +13,9 @@ const PREFIX = "bull:numbers";
 /** BullMQ needs up to 90 seconds to find a job whose assignment never reached a worker. */
 const STALLED_MS_MAX = 150_000;
 
-function run(cluster: TestCluster, name: string) {
+function run(cluster: TestCluster, name: string, stderr: "inherit" | "pipe" = "inherit") {
   const path = join(import.meta.dir, "../../examples/job-queue", name);
-  const child = Bun.spawn([process.execPath, path, ...cluster.addresses()], { stdin: "pipe" });
+  const child = Bun.spawn([process.execPath, path, ...cluster.addresses()], { stdin: "pipe", stderr });
   let output = "";
   child.stdout.pipeTo(
     new WritableStream({
@@ -120,3 +120,22 @@ test.each([
   },
   300_000,
 );
+
+test("the producer adds a job again if the cluster replies that it has no majority", async () => {
+  await withCluster({ nodes: 3, shards: "default" }, async (cluster) => {
+    using producer = run(cluster, "producer.ts", "pipe");
+    const { stdin, stderr } = producer.child;
+    stdin.write("1\n");
+    stdin.flush();
+    await eventually("the first job", ROUND_MS_MAX, () => producer.lines().length === 1);
+    const followers = cluster.others(await cluster.busiestLeader());
+    await Promise.all(followers.map((node) => node.kill()));
+    stdin.write("2\n100\n");
+    stdin.end();
+    // The producer prints the first error.
+    await stderr!.getReader().read();
+    await Promise.all(followers.map((node) => node.start()));
+    expect(await producer.child.exited).toBe(0);
+    await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 3);
+  });
+}, 60_000);
