@@ -150,6 +150,19 @@ test("the round trips of a step do not grow with the number of its elements", as
   }
 });
 
+test("a step does not fetch the large values of the fields that it deletes", async () => {
+  const connect = await start(1, { timings: TIMINGS });
+  using client = await connect();
+  const fields = Array.from({ length: 300 }, (_, i) => `field${i}`);
+  await client.call("HSET", B, ...fields.flatMap((field) => [field, "x".repeat(20_000)]));
+  await client.call("HEXPIRE", B, "1000", "FIELDS", "300", ...fields);
+  const requests = intercept();
+  const replies = await client.pipeline([["MULTI"], ["SET", A, "1"], ["HDEL", B, ...fields], ["EXEC"]]);
+  expect(replies.at(-1)).toBe("*2\r\n+OK\r\n:300");
+  const needs = requests.flatMap((request) => (request.kind === "lockKeys" ? request.needs : []));
+  expect(needs.length).toBeLessThan(50);
+});
+
 test("many slow steps do not hold their locks until other requests fail", async () => {
   const clock = systemClock();
   const connect = await start(1, { timings: TIMINGS, clock });

@@ -53,7 +53,13 @@ export function missesOf({ transaction, trial }: Run): number {
 function open(transaction: Transaction, { row, isWrite }: Command, key: Uint8Array): LookUp | undefined {
   if (row.group === "hash") {
     const hash = openHash(transaction, key);
-    return hash && (([field]) => hash.get(field!));
+    if (hash === undefined) return undefined;
+    if (!isWrite) return ([field]) => hash.get(field!);
+    // A write does not need the old value, which may be large.
+    return ([field]) => {
+      hash.deadlineOf(field!);
+      hash.has(field!);
+    };
   }
   if (row.group === "set") {
     const set = openSet(transaction, key);
