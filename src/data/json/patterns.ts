@@ -16,9 +16,12 @@ const KEPT_PATTERNS_MAX = 16;
 /** What the work meter is charged for a step of a match, and for a compilation. */
 const STEP_BYTES = 64;
 const COMPILATION_BYTES = 1024 * 1024;
-/** A repetition with its largest count, quoted text, an escape, a character class, or any other character. */
+/**
+ * A repetition with its largest count, a group's name, quoted text, an escape, a character class, or any
+ * other character.
+ */
 const TOKEN =
-  /\{(?:\d+,)?(\d+),?\}|\\Q(.*?)(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|./gs;
+  /\{(?:\d+,)?(\d+),?\}|\(\?P?<\w+>|\\Q(.*?)(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|./gs;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -74,7 +77,7 @@ function estimatedSize(source: string): number {
       size = itemStart + (size - itemStart) * Number(count);
       continue;
     }
-    if (token === "(") groupStarts.push(size);
+    if (token.startsWith("(")) groupStarts.push(size);
     itemStart = token === ")" ? (groupStarts.pop() ?? 0) : size;
     size += quotedText?.length ?? 1;
   }

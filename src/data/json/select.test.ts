@@ -128,8 +128,8 @@ test.each([
   expect(compile).not.toHaveBeenCalled();
 });
 
-test("repetitions that follow each other do not multiply the size of an expression", () => {
-  const pattern = `${"([0-9a-f]{1,4}:){0,7}".repeat(20)}\\x{2000}{0,100}a`;
+test("neither adjacent repetitions nor the name of a group make an expression too large", () => {
+  const pattern = `(?P<a_group_with_a_very_long_name>b){0,1000}${"([0-9a-f]{1,4}:){0,7}".repeat(20)}\\x{2000}{0,100}a`;
   expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toHaveLength(1);
 });
 
