@@ -351,6 +351,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
+    // Each attempt of a leaderless write gives all replicas work. If the nodes are silent because they are
+    // busy, further attempts would keep them so, and none would get its answer.
+    if (mayHaveHappened && pending.isLeaderless && pending.mayHaveHappened) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.

@@ -27,7 +27,9 @@ test.each(await releasedSources())(
     const nodes = await startMemoryNodes(3, { shards: DEFAULT_SHARDS, groups: 1, timings: {} });
     for (const { node } of nodes) cleanup.defer(() => node.stop());
     const address = `127.0.0.1:${nodes[0]!.port}`;
-    const options = { addresses: [address], requestTimeoutMs: 30_000 };
+    // The nodes share this thread, so they are silent together while one is busy. A released client would
+    // resend its leaderless batches without end.
+    const options = { addresses: [address], requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 };
     const released: { connect: typeof connect } = await import(join(root, "src/client/client.ts"));
     const admin = cleanup.use(await connect(options));
     const store = cleanup.use(await released.connect(options));
