@@ -5,13 +5,14 @@ import {
   weightOf,
 } from "../../protocol/client/coordinated.ts";
 import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
-import type { KeyNeed, Need } from "../../protocol/client/participant-requests.ts";
+import { isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { itemsOf } from "../../protocol/client/transaction-messages.ts";
 import { errorResponse, STILL_EVICTING } from "../../protocol/errors.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
+import { lockHashOf } from "../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import { formatRange } from "../../protocol/shard-range.ts";
@@ -109,7 +110,7 @@ export class RequestQueue {
   #prefersShared = false;
   /** By keyspace: when a request that had waited for room was last executed. */
   readonly #roomFoundMs = new Map<KeyspaceId | undefined, number>();
-  readonly #vacated = new VacatedPlaces();
+  readonly #vacated = new VacatedPlaces<string>();
 
   constructor(
     deps: CoordinatorDependencies,
@@ -172,7 +173,7 @@ export class RequestQueue {
       this.#readmit(pending);
       if (pending.notBeforeMs === 0 || pending.hasLackedRoom) continue;
       pending.hasLackedRoom = true;
-      pending.place = this.#vacated.take(pending.request.keyspace) ?? pending.place;
+      pending.place = this.#vacated.take(nameInLine(pending)) ?? pending.place;
     }
     this.#requests = [...requests, ...this.#requests].sort((a, b) => a.place - b.place);
   }
@@ -267,7 +268,7 @@ export class RequestQueue {
         pending.startedMs = nowMs;
         return false;
       }
-      if (isEvicting && behind === undefined) this.#vacated.add(pending.request.keyspace, pending.place);
+      if (isEvicting && behind === undefined) this.#vacated.add(nameInLine(pending), pending.place);
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
       const late = isEvicting ? STILL_EVICTING : pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;
@@ -356,4 +357,13 @@ export class RequestQueue {
       return this.#deps.runner.declaredKeys(request, this.#deps.host.budget.work);
     return itemsOf(request).map(({ kind, key }) => ({ key, isBlind: kind === "put" || kind === "delete" }));
   }
+}
+
+/**
+ * Tells a returned request from most others when it is sent again. Requests are returned just after another
+ * one has found room, so the next request of that other client could otherwise take the place.
+ */
+function nameInLine({ request, declared }: PendingRequest): string {
+  const first = declared.find(isKeyNeed);
+  return `${request.keyspace} ${first && lockHashOf(first.key)}`;
 }

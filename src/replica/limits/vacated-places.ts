@@ -1,23 +1,25 @@
-import type { KeyspaceId } from "../../../protocol/ids.ts";
+/** A client that has left never takes its place again, so the oldest names are forgotten. */
+const NAMES_MAX = 10_000;
 
 /**
  * The places in line of the waiting writes that were returned to their senders. At the end of the line, a
  * write that is sent again might never reach the front before it is returned once more.
  *
- * The queue cannot recognize such a write, but its sender repeats it at once. So the next writes that must
- * wait for room take the vacated places.
+ * Such a write has no id that survives, but its sender repeats it at once. So a queue names it by something
+ * that stays the same, such as its keyspace. The next writes of that name take the vacated places.
  */
-export class VacatedPlaces {
-  /** By keyspace, in the order in which they were vacated. */
-  readonly #places = new Map<KeyspaceId | undefined, number[]>();
+export class VacatedPlaces<Name> {
+  /** By name, in the order in which they were vacated. */
+  readonly #places = new Map<Name, number[]>();
 
-  add(keyspace: KeyspaceId | undefined, place: number): void {
-    if (!this.#places.get(keyspace)?.push(place)) this.#places.set(keyspace, [place]);
+  add(name: Name, place: number): void {
+    if (!this.#places.get(name)?.push(place)) this.#places.set(name, [place]);
+    if (this.#places.size > NAMES_MAX) this.#places.delete(this.#places.keys().next().value!);
   }
 
-  take(keyspace: KeyspaceId | undefined): number | undefined {
-    const places = this.#places.get(keyspace);
-    if (places?.length === 1) this.#places.delete(keyspace);
+  take(name: Name): number | undefined {
+    const places = this.#places.get(name);
+    if (places?.length === 1) this.#places.delete(name);
     return places?.shift();
   }
 }

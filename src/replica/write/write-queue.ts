@@ -2,7 +2,13 @@ import type { LockKeys } from "../../../protocol/client/participant-requests.ts"
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { errorResponse, STILL_EVICTING } from "../../../protocol/errors.ts";
-import { INDEX_ZERO, type LogIndex, type ShardId, type Term } from "../../../protocol/ids.ts";
+import {
+  INDEX_ZERO,
+  type KeyspaceId,
+  type LogIndex,
+  type ShardId,
+  type Term,
+} from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
   type ClientResponse,
@@ -121,7 +127,7 @@ export class WriteQueue {
   #locked: WaitingWrites<QueuedWrite> | undefined;
   readonly #parked: ParkedWrites<QueuedWrite>;
   #arrivals = 0;
-  readonly #vacated = new VacatedPlaces();
+  readonly #vacated = new VacatedPlaces<KeyspaceId | undefined>();
   readonly #expiry: PrefetchingWork;
   readonly #eviction: Eviction | undefined;
   /** The term in which this node leads, or `undefined` if it does not lead. `#followTerm` updates it. */
