@@ -20,9 +20,9 @@ async function run(...args: string[]) {
 
 /** Its groups have a pending entry that was deleted, an idle consumer, and an unknown position. */
 async function fillStream(client: Client, key: string, length: number, text: string): Promise<void> {
-  await Promise.all(
-    range(length).map((at) => client.command(["XADD", key, `${at + 1}-1`, "f", text, "f", at])),
-  );
+  const add = (at: number) => client.command(["XADD", key, `${at + 1}-1`, "f", text, "f", at]);
+  // The timeout of a command includes its wait for all earlier ones.
+  for (const rest = range(length); rest.length > 0; ) await Promise.all(rest.splice(0, 500).map(add));
   await client.command(["XGROUP", "CREATE", key, "workers", 0]);
   await client.command(["XGROUP", "CREATE", key, Uint8Array.of(0xff), "2-1"]);
   await client.command(["XGROUP", "CREATECONSUMER", key, "workers", "idle"]);
@@ -79,7 +79,7 @@ test("large collections and streams with groups come back unchanged, and only wh
     written: 7,
   });
   expect(await storedData(to)).toEqual(expected);
-}, 90_000);
+}, 180_000);
 
 test("collections with one element of the largest size come back unchanged", async () => {
   const client = await cluster().connect();
