@@ -9,10 +9,10 @@ import {
   randomEdit,
   randomJson,
 } from "../../../test/support/server/json-model.ts";
+import { bytesLoggedDuring } from "../../../test/support/server/logged-bytes.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { DOCUMENT_BYTES_MAX } from "../../data/json/text.ts";
-import { LogStore } from "../../replica/log/log-store.ts";
 import { WriteTransaction } from "../../replica/write/write-transaction.ts";
 
 const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 4 }))[0]!;
@@ -260,12 +260,10 @@ test.each([
     z: { n: 1 },
   };
   await client.call("JSON.SET", "k", "$", JSON.stringify(document));
-  using append = spyOn(LogStore.prototype, "append");
   const [name, ...args] = command.split(" ");
-  expect(await client.call(`JSON.${name}`, "k", ...args)).not.toStartWith("-");
-  const bytes = append.mock.calls
-    .flatMap(([, , entries]) => entries)
-    .reduce((sum, { data }) => sum + data.length, 0);
+  const bytes = await bytesLoggedDuring(async () => {
+    expect(await client.call(`JSON.${name}`, "k", ...args)).not.toStartWith("-");
+  });
   expect(bytes).toBeWithin(1, 300);
 });
 

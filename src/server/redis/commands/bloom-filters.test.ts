@@ -1,10 +1,10 @@
-import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeEach, expect, test } from "bun:test";
 import { testSeed } from "../../../../test/support/seed.ts";
+import { bytesLoggedDuring } from "../../../../test/support/server/logged-bytes.ts";
 import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { encodeLayout, type Layout, newLayout, type Subfilter } from "../../../data/bloom/layout.ts";
 import { seededRandom } from "../../../lib/prng.ts";
-import { LogStore } from "../../../replica/log/log-store.ts";
 
 const MIB = 1024 * 1024;
 const { node, port } = (await startMemoryNodes(1))[0]!;
@@ -213,10 +213,8 @@ test("a filter stops growing at its size limit, and keeps its items", async () =
 test.each([100, 1000, 20_000])("BF.ADD logs only its bits, in a filter for %d items", async (capacity) => {
   await send(`BF.RESERVE f 0.01 ${capacity}`);
   await client.call("BF.MADD", "f", ...itemsOf(capacity / 10));
-  using append = spyOn(LogStore.prototype, "append");
-  expect(await send("BF.ADD f new")).toBe(":1");
-  const sizes = append.mock.calls.flatMap(([, , entries]) => entries.map(({ data }) => data.length));
-  expect(Math.max(...sizes)).toBeWithin(50, 400);
+  const bytes = await bytesLoggedDuring(async () => expect(await send("BF.ADD f new")).toBe(":1"));
+  expect(bytes).toBeWithin(50, 400);
 });
 
 test.each([
