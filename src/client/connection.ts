@@ -4,7 +4,7 @@
  * arrive in any order.
  *
  * A node whose process hangs or whose host is gone looks like a slow node. So the connection pings a node
- * that is silent while requests wait. After `quietMs` of silence, requests that another node can serve are
+ * that is silent while requests wait. After `quietMs` of silence, requests that another node can serve may be
  * sent there. After `silenceMs` the connection counts as lost.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";

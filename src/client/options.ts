@@ -29,8 +29,8 @@ export interface ClientOptions {
   /** The timeout for connecting to a node. Default 1000 ms. */
   readonly connectTimeoutMs?: number;
   /**
-   * When a node has been silent for this long, reads that wait for it are sent to another node. Default 300
-   * ms.
+   * When a node has been silent for this long, requests that are safe to repeat are sent to another node. A
+   * leaderless write moves at most twice. Default 300 ms.
    */
   readonly quietMs?: number;
   /**

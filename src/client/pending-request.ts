@@ -93,6 +93,8 @@ export class PendingRequest implements Deadlined {
   refusedBy: string | undefined = undefined;
   /** How many attempts reached their node after their limit. */
   lateAttempts = 0;
+  /** How many attempts were sent, and then abandoned because their node was silent. */
+  silentAttempts = 0;
   /** An earlier attempt may have been executed. */
   mayHaveHappened = false;
   /** The timer of the next attempt. */

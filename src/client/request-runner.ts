@@ -99,6 +99,11 @@ const REDIRECTS_BEFORE_FORWARDING = 8;
  * with that leader until a new one is known, because followers would only redirect the client back.
  */
 const BACKLOG_REQUESTS = 512;
+/**
+ * How often a leaderless write is moved away from a silent node. Each attempt gives all replicas work, so
+ * unlimited attempts would keep busy nodes silent. One move is too few if two nodes pause together.
+ */
+const SILENT_ATTEMPTS_MAX = 2;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
 /** The interval at which the client tries to reconnect to nodes that are down, while other nodes serve it. */
@@ -351,9 +356,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
-    // Each attempt of a leaderless write gives all replicas work. If the nodes are silent because they are
-    // busy, further attempts would keep them so, and none would get its answer.
-    if (mayHaveHappened && pending.isLeaderless && pending.mayHaveHappened) return;
+    if (mayHaveHappened && pending.isLeaderless && pending.silentAttempts >= SILENT_ATTEMPTS_MAX) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.
@@ -362,6 +365,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_REQUESTS;
     if (isSent && hasBacklog && !isForAnyReplica(pending) && this.#lacksLeader(pending)) return;
     if (mayHaveHappened) this.#doubt(pending);
+    if (isSent) pending.silentAttempts++;
     pending.problemCode = "TIMEOUT";
     pending.problem = `${address} is silent`;
     pending.connection!.forget(pending);

@@ -16,8 +16,8 @@ test("leaderless batches complete although they keep every node silent for longe
   using send = spyOn(NodeConnection.prototype, "send");
   await carts.putMany(Array.from({ length: 4000 }, (_, n) => [`key:${n}`, "1"]));
   const attempts = send.mock.calls.filter(([{ request }]) => request.kind === "batch").length;
-  // Each shard has one batch, which is sent at most twice. Before each time, it may leave the three nodes
-  // while they connect.
-  expect(attempts).toBeWithin(64, 8 * 64 + 1);
+  // Each shard has one batch, which is sent at most three times. Before each time, it may leave the three
+  // nodes while they connect.
+  expect(attempts).toBeWithin(64, 12 * 64 + 1);
   expect(await Array.fromAsync(carts.scan({ prefix: "key:" }))).toHaveLength(4000);
 }, 60_000);
