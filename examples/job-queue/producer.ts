@@ -40,7 +40,7 @@ async function addWithRetries(n: number): Promise<void> {
     console.log(n);
   } catch (error) {
     const { name, message } = error as Error;
-    if (name !== "AbortError" && !/^(TIMEOUT|CLUSTERDOWN) /.test(message)) throw error;
+    if (name !== "AbortError" && !/^(TIMEOUT|CLUSTERDOWN|TRYAGAIN|LOADING) /.test(message)) throw error;
     logError(error as Error);
     await setTimeout(RETRY_MS);
     await addWithRetries(n);

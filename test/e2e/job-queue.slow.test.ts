@@ -3,9 +3,11 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Worker } from "bullmq";
 import { Redis } from "ioredis";
+import { errorResponse } from "../../protocol/errors.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { rounds } from "../support/rounds.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const ROUND_MS_MAX = 120_000;
 const LAG_MAX = 5;
@@ -13,7 +15,7 @@ const PREFIX = "bull:numbers";
 /** BullMQ needs up to 90 seconds to find a job whose assignment never reached a worker. */
 const STALLED_MS_MAX = 150_000;
 
-function run(cluster: TestCluster, name: string, stderr: "inherit" | "pipe" = "inherit") {
+function run(cluster: Pick<TestCluster, "addresses">, name: string, stderr: "inherit" | "pipe" = "inherit") {
   const path = join(import.meta.dir, "../../examples/job-queue", name);
   const child = Bun.spawn([process.execPath, path, ...cluster.addresses()], { stdin: "pipe", stderr });
   let output = "";
@@ -139,3 +141,29 @@ test("the producer adds a job again if the cluster replies that it has no majori
     await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 3);
   });
 }, 60_000);
+
+test.each([
+  ["TRYAGAIN", "errors"],
+  ["LOADING", "reconnect"],
+] as const)(
+  "the producer adds a job again after %s",
+  async (code, redisOutage) => {
+    await using cleanup = new AsyncDisposableStack();
+    const { node, handler, port } = (await startMemoryNodes(1, { redisOutage }))[0]!;
+    cleanup.defer(() => node.stop());
+    using producer = run({ addresses: () => [`127.0.0.1:${port}`] }, "producer.ts", "pipe");
+    const { stdin, stderr } = producer.child;
+    stdin.write("1\n100\n");
+    stdin.flush();
+    await eventually("the first jobs", ROUND_MS_MAX, () => producer.lines().length === 2);
+    handler.answer = errorResponse("OVERLOADED", "too many requests");
+    stdin.write("2\n200\n");
+    stdin.end();
+    const { value } = await stderr!.getReader().read();
+    handler.answer = undefined;
+    expect(await producer.child.exited).toBe(0);
+    expect(Buffer.from(value!).toString()).toContain(code);
+    await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 4);
+  },
+  60_000,
+);
