@@ -13,13 +13,13 @@ import { totalOf } from "../../src/leaderless/core/counter.ts";
 import { decodeRecord } from "../../src/leaderless/core/record-format.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
-import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
 
 setDefaultTimeout(30_000);
 
 async function startNode() {
   const [only] = await startMemoryNodes(1, { shards: 8, groups: 2 });
-  const client = await connect(`127.0.0.1:${only!.port}`);
+  const client = await connect(`127.0.0.1:${only!.port}`, PATIENT_CLIENT);
   const stop = async (): Promise<void> => {
     client.close();
     await only!.node.stop();

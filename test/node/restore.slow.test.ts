@@ -13,7 +13,7 @@ import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNodeOptions, PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
 import { storedData } from "../support/stored-data.ts";
 import { testJob } from "../support/test-job.ts";
 
@@ -37,7 +37,7 @@ async function startCluster(
     ...options,
   });
   const address = `127.0.0.1:${nodes[0]!.port}`;
-  const client = await connect(address);
+  const client = await connect(address, PATIENT_CLIENT);
   stops.push(async () => {
     await client.close();
     for (const { node } of nodes) await node.stop();

@@ -55,6 +55,9 @@ function withPatience(timings: Partial<TimingOptions>): Partial<TimingOptions> {
   return { ...timings, requestTimeoutMs: 30_000, electionTimeoutMs: 1000 };
 }
 
+/** Matching timeouts for a client that sends much data. The nodes share its thread. */
+export const PATIENT_CLIENT = { requestTimeoutMs: 30_000, silenceMs: 30_000 } as const;
+
 /** Starts a cluster of the nodes n1, n2 and so on, with one shard by default. The caller stops them. */
 export async function startMemoryNodes(
   count: number,
