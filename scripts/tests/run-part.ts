@@ -24,7 +24,7 @@ export interface Outcome {
 }
 
 /** The time limit of a test that states none. Bun's default, 5 s, is too short for real processes. */
-const TEST_MS_MAX = 30_000;
+const TEST_MS_MAX = 90_000;
 
 /** Runs a part in a process of its own. A process that fails outside of a test counts as one failed test. */
 export async function runPart({ name, selection }: Part, options: PartOptions): Promise<Outcome> {

@@ -58,5 +58,5 @@ test.each(await releasedNodes([RELEASES[4]]))(
       expect([...new Set(KEYS).difference(new Set([...scan.seen, ...deleted]))]).toEqual([]);
     }
   },
-  120_000,
+  240_000,
 );

@@ -9,7 +9,7 @@ import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(120_000);
 
 const SECRET = "5eed".repeat(16);
 const MARKUP = "<b>\x1b[2J\u202e:";

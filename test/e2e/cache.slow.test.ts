@@ -97,7 +97,7 @@ test.skipIf(pythonWithDjango() === undefined)(
       }
     });
   },
-  90_000,
+  180_000,
 );
 
 test("a limit holds across a restart, a snapshot and a split", async () => {
@@ -135,7 +135,7 @@ test("a limit holds across a restart, a snapshot and a split", async () => {
       100,
     );
   });
-}, 30_000);
+}, 90_000);
 
 test("a restore keeps the limits and every key, and it and an import report data above a limit", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));

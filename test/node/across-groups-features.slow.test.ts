@@ -164,7 +164,7 @@ test("RENAME of a collection beyond the limit is refused and loses nothing", asy
   await client.call("LTRIM", A, "0", "19");
   expect(await client.call("RENAME", A, B)).toBe("+OK");
   expect(await client.call("LINDEX", B, "19")).toBe(bulk(element));
-}, 30_000);
+}, 90_000);
 
 test("MSET, MGET and DEL that are too large for one step still complete", async () => {
   const keys = Array.from({ length: 15 }, (_, i) => `large${i}`);

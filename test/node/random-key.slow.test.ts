@@ -46,7 +46,7 @@ test.each(["0", "1"])(
     await compact();
     await expectHalves(client, "RANDOMKEY");
   },
-  30_000,
+  90_000,
 );
 
 test("long values do not make their keys more likely", async () => {

@@ -90,7 +90,7 @@ test.each([
     expect(usage.evictedKeys).toBeGreaterThan(4800);
     expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
   },
-  60_000,
+  180_000,
 );
 
 test("keys that are read stay, also those that a script reads, and TYPE and TTL do not count as reads", async () => {

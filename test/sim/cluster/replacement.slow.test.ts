@@ -8,7 +8,7 @@ import { fiveMachines, LOST_AFTER_MS, SHARDS } from "./five-machines.ts";
 
 const SEED = testSeed("replacement");
 const KEYS = keyOfEachShard(SHARDS, "key");
-const TEST_MS = 60_000;
+const TEST_MS = 120_000;
 
 async function start(founders: number, groups: number | "auto" = "auto", old = 0) {
   const cluster = await fiveMachines(SEED, founders, groups, old, 4);

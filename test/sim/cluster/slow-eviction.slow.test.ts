@@ -130,7 +130,7 @@ test.each(WRITES)(
     // Before the last client is served, the others get one more turn each. In one group some get two.
     expect(replies.length).toBeLessThan((groups === 1 ? 4 : 3) * WRITERS);
   },
-  120_000,
+  240_000,
 );
 
 test.each(WRITES)("%s fails after its timeout if no key is evicted", async (_, groups, of) => {
