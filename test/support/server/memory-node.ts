@@ -55,7 +55,7 @@ function withPatience(timings: Partial<TimingOptions>): Partial<TimingOptions> {
   return { ...timings, requestTimeoutMs: 30_000, electionTimeoutMs: 1000 };
 }
 
-/** Matching timeouts for a client that sends much data. The nodes share its thread. */
+/** Timeouts for a client that sends much data, which takes seconds on a busy machine. */
 export const PATIENT_CLIENT = { requestTimeoutMs: 30_000, silenceMs: 30_000 } as const;
 
 /** Starts a cluster of the nodes n1, n2 and so on, with one shard by default. The caller stops them. */
