@@ -31,6 +31,12 @@ test("a mistyped command or option gets a suggestion", () => {
   );
 });
 
+test.each(["FT.CREATE index", "help FT.CREATE"])("%s names the missing module", (line) => {
+  expect(messageOf(line)).toBe(
+    "unknown command 'FT.CREATE' (Flotilla does not have the Redis module for search). See help.",
+  );
+});
+
 test("help on an unknown command, and a line without a command, are usage errors with help", () => {
   expect(messageOf("help gte")).toBe("unknown command 'gte' (Did you mean get?). See help.");
   expect(parsed("--addr 10.0.0.5:7001", "cli")).toMatchObject({

@@ -1,3 +1,4 @@
+import { missingModuleNote } from "../../../../protocol/resp/missing-modules.ts";
 import { assert } from "../../../lib/assert.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
@@ -30,7 +31,6 @@ import { aclCommand } from "./acl.ts";
 import { CLIENT_COMMAND } from "./client-commands.ts";
 import { commandCommand } from "./command.ts";
 import { CONNECTION_COMMANDS } from "./connection-commands.ts";
-import { missingModuleNote } from "./modules.ts";
 import { SCRIPT_COMMANDS } from "./scripts.ts";
 import { type Command, defineCommands } from "./server-command.ts";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
+import { missingModuleNote } from "../../../../protocol/resp/missing-modules.ts";
 import { MISSING_COMMANDS } from "../../../../scripts/reference/missing-commands.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
-import { missingModuleNote } from "./modules.ts";
 
 const start = serverPerTest();
 

@@ -19,17 +19,6 @@ const MODULES: readonly Module[] = [
 /** 8.8.0, in the notation of modules. */
 export const MODULE_VERSION = 80_800;
 
-/** The parts of Redis' modules that Flotilla lacks, and their commands. */
-const MISSING: Readonly<Record<string, RegExp>> = {
-  search: /^FT\./i,
-  "cuckoo filters": /^CF\./i,
-  "count-min sketches": /^CMS\./i,
-  "Top-K": /^TOPK\./i,
-  "t-digest": /^TDIGEST\./i,
-  "time series": /^TS\./i,
-  "vector sets": /^V(ADD|CARD|DIM|EMB|[GS]ETATTR|INFO|ISMEMBER|LINKS|RANDMEMBER|RANGE|REM|SIM)$/i,
-};
-
 /** A module appears only when every node has its commands. */
 export function activeModules(features: Features): readonly Module[] {
   return MODULES.filter(({ feature }) => features.isActive(feature));
@@ -50,10 +39,4 @@ export function writeModules(reply: Reply, features: Features): void {
     reply.text("args");
     reply.arrayHeader(0);
   }
-}
-
-/** Returns a sentence for the error of an unknown command, if Redis has the command in a module. */
-export function missingModuleNote(command: string): string | undefined {
-  const subject = Object.keys(MISSING).find((name) => MISSING[name]!.test(command));
-  return subject && `(Flotilla does not have the Redis module for ${subject})`;
 }
