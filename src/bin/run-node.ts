@@ -112,7 +112,7 @@ async function build(
 ): Promise<{ readonly node: FlotillaNode; readonly sizes: Readonly<Record<string, unknown>> }> {
   const [
     { createNode },
-    { describeSizes, faultOfMachine, machineSizes },
+    { describeSizes, faultOfMachine, faultOfSettings, machineSizes },
     { systemLimits, systemMemoryUse },
     { guardMemory },
     { bunTransport },
@@ -134,7 +134,12 @@ async function build(
     import("../env/system-random.ts"),
   ]);
   const machine = systemLimits();
-  const fault = faultOfMachine(machine, config);
+  const invalid = faultOfSettings(machine, config);
+  if (invalid !== undefined) {
+    log.complain(invalid);
+    process.exit(EXIT_CODES.usage);
+  }
+  const fault = faultOfMachine(machine);
   if (fault !== undefined) throw new StartError(fault);
   const sizes = machineSizes(machine, config);
   guardMemory(machine.memoryBytes);

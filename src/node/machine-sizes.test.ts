@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { LSM_DEFAULTS, lsmOptions } from "../storage/lsm-options.ts";
-import { faultOfMachine, machineSizes, OPEN_FILES_MIN } from "./machine-sizes.ts";
+import { faultOfMachine, faultOfSettings, machineSizes, OPEN_FILES_MIN } from "./machine-sizes.ts";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
@@ -57,8 +57,8 @@ test("the block cache has the size of its setting, or else a sixteenth of the me
 
 test("a block cache of more than a quarter of the memory is refused with the possible range", () => {
   const machine = { openFilesMax: 1024, memoryBytes: 2 * GIB };
-  expect(faultOfMachine(machine, { blockCacheMib: 512 })).toBeUndefined();
-  expect(faultOfMachine(machine, { blockCacheMib: 513 })).toBe(
+  expect(faultOfSettings(machine, { blockCacheMib: 512 })).toBeUndefined();
+  expect(faultOfSettings(machine, { blockCacheMib: 513 })).toBe(
     "--block-cache-mib must be a number from 1 to 512 here, found 513: the cache may take a quarter of the 2048 MiB of memory that this process may use",
   );
 });

@@ -96,15 +96,18 @@ export function describeSizes(
   };
 }
 
-/** Why a node can't run within these limits, and what to do. `undefined`: it can. */
-export function faultOfMachine(
-  { openFilesMax, memoryBytes }: MachineLimits,
-  { blockCacheMib }: GivenSettings = {},
+/** Why a setting is too large for this machine, or `undefined` if all of them fit. */
+export function faultOfSettings(
+  { memoryBytes }: MachineLimits,
+  { blockCacheMib }: GivenSettings,
 ): string | undefined {
   const cacheMibMax = Math.floor((BLOCK_CACHE_SHARE_MAX * memoryBytes) / MIB);
-  if (blockCacheMib !== undefined && blockCacheMib > cacheMibMax) {
-    return `--block-cache-mib must be a number from 1 to ${cacheMibMax} here, found ${blockCacheMib}: the cache may take a quarter of the ${Math.floor(memoryBytes / MIB)} MiB of memory that this process may use`;
-  }
+  if (blockCacheMib === undefined || blockCacheMib <= cacheMibMax) return undefined;
+  return `--block-cache-mib must be a number from 1 to ${cacheMibMax} here, found ${blockCacheMib}: the cache may take a quarter of the ${Math.floor(memoryBytes / MIB)} MiB of memory that this process may use`;
+}
+
+/** Why a node can't run within these limits, and what to do. `undefined`: it can. */
+export function faultOfMachine({ openFilesMax }: MachineLimits): string | undefined {
   if (openFilesMax >= OPEN_FILES_MIN) return undefined;
   return `this process may open only ${openFilesMax} files and connections, and a node needs at least ${OPEN_FILES_MIN}; raise the limit with \`ulimit -n\`, or with LimitNOFILE= in a systemd unit`;
 }

@@ -4,6 +4,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { EngineStatus } from "../../protocol/client/status-messages.ts";
 import type { Client } from "../../src/client/client.ts";
+import { systemLimits } from "../../src/env/system-limits.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -85,6 +86,18 @@ test(
       expect(Math.min(...byDefault)).toBeGreaterThan(DATA_BYTES / 2);
       expect(Math.min(...limited)).toBeGreaterThan(MIB / 2);
       expect(Math.max(...limited)).toBeLessThanOrEqual(MIB);
+    }),
+  TEST_MS,
+);
+
+test(
+  "a block cache that is too large for the machine ends the node with the code of an invalid flag",
+  () =>
+    withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+      const tooLarge = Math.floor(systemLimits().memoryBytes / MIB / 4) + 1;
+      await expect(restart(cluster, "n1", "--block-cache-mib", String(tooLarge))).rejects.toThrow(
+        /exit code 2 before it served.*--block-cache-mib must be a number/s,
+      );
     }),
   TEST_MS,
 );
