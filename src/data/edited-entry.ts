@@ -24,6 +24,11 @@ export class EditedEntry implements KeyEntry {
     this.isCollection = isCollection;
   }
 
+  /** The length of `value`, without the cost of creating that view. */
+  get length(): number {
+    return this.#length;
+  }
+
   get value(): Uint8Array {
     this.#view ??= this.#buffer.subarray(0, this.#length);
     return this.#view;

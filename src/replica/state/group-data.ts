@@ -51,6 +51,8 @@ const SINGLE_DELETES_MAX = 128;
  * with its length plus this many bytes.
  */
 const ABSORBED_BYTES = 128;
+/** Moving this many bytes of an edited value takes about as long as a small mutation. */
+const MOVED_BYTES_PER_MUTATION = 4096;
 
 /**
  * The keys of a group, as of its last applied entry. They are in the engine, except for recently edited
@@ -418,9 +420,11 @@ export class GroupData {
   /**
    * Applies a mutation at the current revision. Reads see a `splice` or `setDeadline` only after
    * `flushEdits`.
-   * One mutation may copy tens of thousands of pages, and calls `pageCopied` after each.
+   *
+   * One mutation may copy tens of thousands of pages, or move megabytes of a value. It reports such work to
+   * `worked`, as a number of small mutations.
    */
-  apply(mutation: Mutation, pageCopied?: () => void): void {
+  apply(mutation: Mutation, worked?: (mutations: number) => void): void {
     if (!hasShard(this.#shards, mutation.shard))
       broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);
     if (mutation.keyspace === MARK_KEYSPACE) this.#importKind = undefined;
@@ -439,6 +443,7 @@ export class GroupData {
       case "splice":
       case "setDeadline": {
         const edited = this.#edit(this.#changing(mutation), mutation);
+        worked?.(Math.floor(edited.length / MOVED_BYTES_PER_MUTATION));
         if (mutation.kind === "setDeadline")
           this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline, fieldExpiryOf(edited));
         return;
@@ -449,7 +454,7 @@ export class GroupData {
       case "notify":
         return;
       default:
-        this.#applyToPages(mutation, pageCopied);
+        this.#applyToPages(mutation, worked);
     }
   }
 
@@ -518,7 +523,7 @@ export class GroupData {
     return keyspaceShards;
   }
 
-  #applyToPages(mutation: PageMutation, pageCopied: (() => void) | undefined): void {
+  #applyToPages(mutation: PageMutation, worked: ((mutations: number) => void) | undefined): void {
     const { shard, keyspace, id } = mutation;
     const keys = this.#keys;
     const keyspaceShard = keyspaceShardOf(shard, keyspace);
@@ -547,7 +552,7 @@ export class GroupData {
         for (const [page, value] of this.pages(mutation.fromShard, keyspace, mutation.fromId, 0)) {
           this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
           this.rewrittenBytes += value.length;
-          pageCopied?.();
+          worked?.(1);
         }
         return;
       }

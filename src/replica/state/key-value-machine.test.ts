@@ -191,6 +191,23 @@ test("a mutation that copies very many pages keeps the node alive", () => {
   expect(keepAlives).toBe(4);
 });
 
+test("a few splices that each move a large value keep the node alive", () => {
+  let keepAlives = 0;
+  const machine = KeyValueMachine.create(shardRange(2), new ApplyBuffer(new MemoryEngine()), keys, {
+    keepAlive: () => void keepAlives++,
+  });
+  const place = { shard: shardId(2), keyspace: undefined, key: utf8("k"), event: "" };
+  const value = new Uint8Array(4 * 1024 * 1024);
+  machine.data.apply({ ...place, kind: "put", value, deadline: 0, isCollection: false, indexedDeadline: 0 });
+  const mutations = Array(10).fill({ ...place, kind: "splice", offset: 0, length: 0, value: utf8("a") });
+  const batch = new EntryEncoder(new EntryBuffers(1024));
+  batch.add({ kind: "effects", revision: 2, completion: undefined, mutations });
+  const reader = new EntryReader();
+  reader.open(batch.take(1, logIndex(0)));
+  machine.apply(reader, undefined);
+  expect(keepAlives).toBe(10);
+});
+
 test("shards do not see each other's keys", () => {
   const engine = new MemoryEngine();
   const { apply } = setUp(engine);

@@ -80,6 +80,7 @@ export class KeyValueMachine implements StateMachine {
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
   #isPinned = false;
+  /** The mutations since the last call of `keepAlive`. */
   #applied = 0;
 
   private constructor(data: GroupData, sessions: GroupSessions, options: MachineOptions) {
@@ -299,7 +300,10 @@ export class KeyValueMachine implements StateMachine {
     this.#options.waiters?.committed(mutations);
   }
 
-  readonly #countApplied = (): void => {
-    if (++this.#applied % MUTATIONS_PER_KEEP_ALIVE === 0) this.#options.keepAlive?.();
+  readonly #countApplied = (mutations = 1): void => {
+    this.#applied += mutations;
+    if (this.#applied < MUTATIONS_PER_KEEP_ALIVE) return;
+    this.#applied = 0;
+    this.#options.keepAlive?.();
   };
 }
