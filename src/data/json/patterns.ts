@@ -10,8 +10,11 @@ import { contentOf, JsonError, type Value } from "./text.ts";
 const PATTERN_BYTES_MAX = 512;
 const INSTRUCTIONS_MAX = 10_000;
 /** The limit on the bytes of one string times the instructions of its expression. */
-const MATCH_STEPS_MAX = 8 * 1024 * 1024;
-/** Each compiled expression may grow an automaton of several MiB. */
+const MATCH_STEPS_MAX = 2 * 1024 * 1024;
+/** To ignore case, the library visits each character of a range, up to the last one that has a case. */
+const FOLDED_CHARACTERS_MAX = 1024 * 1024;
+const LAST_CASED_CHARACTER = 0x1e943;
+/** A compiled expression may take more than a MiB. */
 const KEPT_PATTERNS_MAX = 16;
 /** What the work meter is charged for a step of a match, and for a compilation. */
 const STEP_BYTES = 64;
@@ -22,6 +25,9 @@ const COMPILATION_BYTES = 1024 * 1024;
  */
 const TOKEN =
   /\{(?:\d+,)?(\d+),?\}|\(\?P?<\w+>|\\Q(.*?)(?:\\E|$)|\\[pPx]\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|./gs;
+const IGNORES_CASE = /\(\?[a-z]*i/i;
+/** The end of a range, if it may lie beyond ASCII. */
+const RANGE_END = /-(?:\\x\{([\da-f]+)\}|\\?(\P{ASCII}))/giu;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -43,7 +49,8 @@ export class Patterns {
         `ERR the regular expression is too complex for a string of ${content.length} bytes`,
       );
     this.#work.charge(steps * STEP_BYTES);
-    return expression.test(fromUtf8(content));
+    // `test` is usually faster, but it builds an automaton, which can take far longer than these steps.
+    return expression.matcher(fromUtf8(content)).find();
   }
 
   #expressionOf(pattern: Uint8Array): RE2JS | undefined {
@@ -51,6 +58,8 @@ export class Patterns {
       throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
     const source = fromUtf8(pattern);
     if (!this.#compiled.has(source)) {
+      if (foldedCharacters(source) > FOLDED_CHARACTERS_MAX)
+        throw new JsonError("ERR the ranges of a regular expression that ignores case are too wide");
       // Compiling 500 bytes of repetitions can take 150 MiB, so an estimate refuses the worst ones first.
       const isFarTooLarge = estimatedSize(source) > 2 * INSTRUCTIONS_MAX;
       const expression = isFarTooLarge ? undefined : compile(source);
@@ -82,6 +91,14 @@ function estimatedSize(source: string): number {
     size += quotedText?.length ?? 1;
   }
   return size;
+}
+
+/** An upper bound on the characters in wide ranges, if the expression ignores case. */
+function foldedCharacters(source: string): number {
+  let count = 0;
+  for (const [, hex, character] of IGNORES_CASE.test(source) ? source.matchAll(RANGE_END) : [])
+    count += Math.min(character?.codePointAt(0) ?? Number.parseInt(hex!, 16), LAST_CASED_CHARACTER);
+  return count;
 }
 
 function compile(source: string): RE2JS | undefined {

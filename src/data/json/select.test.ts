@@ -112,7 +112,7 @@ test.each([
   [`$${"[?@".repeat(20_000)}`, "at most 64 filters and parentheses"],
   [`$[?@ =~ "${"a".repeat(513)}"]`, "at most 512 bytes"],
   [`$[?@ =~ "${".{1000}".repeat(11)}"]`, "at most 10000 instructions"],
-  ['$[?@ =~ "a{900}b"]', "too complex for a string of 20000 bytes"],
+  ['$[?@ =~ "a{110}b"]', "too complex for a string of 20000 bytes"],
 ])("path %# exceeds a limit", (path, message) => {
   expect(() => matchesOf(path, documentOf(`["${"a".repeat(20_000)}"]`))).toThrow(message);
 });
@@ -126,6 +126,32 @@ test.each([
   using compile = spyOn(require("re2js").RE2JS, "compile");
   expect(() => matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toThrow("instructions");
   expect(compile).not.toHaveBeenCalled();
+});
+
+test.each([
+  `(?i)[${"B-\u{1e942}".repeat(9)}]`,
+  `(?si:[${"B-\\\u{1e942}".repeat(9)}])`,
+  `(?i)${String.raw`[B-\x{1E942}]`.repeat(9)}`,
+])("the wide ranges of expression %# are refused before their case is folded", (pattern) => {
+  using compile = spyOn(require("re2js").RE2JS, "compile");
+  expect(() => matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toThrow("ignores case");
+  expect(compile).not.toHaveBeenCalled();
+});
+
+test.each([`(?i)[a${"а-я一-龥".repeat(20)}\\x{80}-\\x{10FFFF}]`, `[${"B-\u{1e942}".repeat(80)}]`])(
+  "the ranges of expression %# are not too wide",
+  (pattern) => {
+    expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toHaveLength(1);
+  },
+);
+
+test("a match builds no automaton, whose cost does not follow from the size of the expression", () => {
+  const { RE2JS } = require("re2js");
+  using automaton = spyOn(Object.getPrototypeOf(RE2JS.compile("a").re2().dfa), "match");
+  expect(RE2JS.compile("a[ab]{2}\\d").test("abab1")).toBe(false);
+  expect(automaton).toHaveBeenCalledTimes(1);
+  expect(matchesOf('$[?@ =~ "a[ab]{2}[0-9]"]', documentOf('["abab1","baba1"]'))).toHaveLength(1);
+  expect(automaton).toHaveBeenCalledTimes(1);
 });
 
 test("neither adjacent repetitions nor the name of a group make an expression too large", () => {
