@@ -67,7 +67,7 @@ async function followed(
   snapshot: string,
   stream: CommandArgument[][],
   settings?: Record<string, string>,
-): Promise<void> {
+): Promise<readonly string[]> {
   using primary = scriptedPrimary(readFileSync(snapshot), stream, settings);
   const job = testJob();
   await followRedis(job, client, primary.url, {
@@ -76,6 +76,7 @@ async function followed(
     mayEmpty: async () => false,
     caughtUp: async () => job.stop.abort(new Error("interrupted")),
   });
+  return job.warnings;
 }
 
 test.each(["all.jsonl", "all.rdb"])("an export to %s is imported unchanged", async (name) => {
@@ -210,6 +211,33 @@ test("an export reads a small filter at one moment, and skips a large one that i
   expect(await client.command<boolean>(["BF.EXISTS", "{small}", "old"])).toBe(true);
 });
 
+test.each([
+  ["was empty", ["BF.RESERVE", "{f}", 0.01, 4_000_000], ["CAPACITY", 5_000_000, "ITEMS", "a"]],
+  [
+    "had the same first bits",
+    ["BF.INSERT", "{f}", "CAPACITY", 1, "EXPANSION", 2, "ITEMS", "a", "b"],
+    ["CAPACITY", 1, "EXPANSION", 1000, "ITEMS", "a", "b"],
+  ],
+])("an export skips a replaced filter that %s", async (_what, creation, replacement) => {
+  await using node = await startNode();
+  const { client } = node;
+  await client.command(creation);
+  await client.command(["BF.INSERT", "next{f}", ...replacement]);
+  await client.command(["ACL", "SETUSER", "default", "-dump"]);
+  const send = client.commandBytes.bind(client);
+  using _rotating = spyOn(client, "commandBytes").mockImplementation(async (command) => {
+    const reply = await send(command);
+    if (command[0] === "BF.SCANDUMP" && command[2] === 0 && (await client.exists("next{f}")))
+      await send(["RENAME", "next{f}", "{f}"]);
+    return reply;
+  });
+  const job = testJob();
+  const path = join(directory, "replaced.jsonl");
+  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(path))!;
+  await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: Buffer.from("{") });
+  expect(job.warnings).toEqual(['skipped key "{f}": the filter was replaced while it was read']);
+});
+
 test("an RDB export can be interrupted while it writes the zeros of a filter", async () => {
   const job = testJob();
   let writes = 0;
@@ -271,6 +299,21 @@ test.each(["4", "0"])(
     );
   },
 );
+
+test.each([
+  ["denies CONFIG GET", undefined],
+  ["predates the settings", {}],
+])("import --follow warns of a filter that may be too small if the source %s", async (_what, settings) => {
+  await using copy = await startNode();
+  const stream = [
+    ["BF.INSERT", "scaling", "ITEMS", "NONSCALING"],
+    ["BF.INSERT", "explicit", "CAPACITY", 50, "ERROR", 0.1, "NONSCALING", "ITEMS", "a"],
+    ["BF.INSERT", "fixed", "nonscaling", "ERROR", 0.1, "ITEMS", "a"],
+  ];
+  expect(await followed(copy.client, await exported(copy.client, "empty.rdb"), stream, settings)).toEqual([
+    expect.stringMatching(/"fixed".* the copy may lack items/),
+  ]);
+});
 
 test("import --follow loads both types from the snapshot, and replays their commands", async () => {
   await using original = await startNode();

@@ -4,7 +4,7 @@ import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";
-import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
+import { bytesOf, decodeLayout, type Layout } from "../../data/bloom/layout.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
 import type { RdbField } from "../../redis/rdb/value.ts";
@@ -27,6 +27,7 @@ const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 const NO_FIELD = -2;
 const NO_DEADLINE = -1;
 const NO_FILTER = "ERR not found";
+const REPLACED_FILTER = "the filter was replaced while it was read";
 
 /** A key was deleted while its pages were read. */
 export class Vanished extends Error {
@@ -112,21 +113,30 @@ async function documentOf(run: Run, key: Uint8Array): Promise<Page> {
 
 /**
  * Leaves out the subfilters that are added meanwhile, because the header lacks them. The chunks of two
- * filters would together lose the items of both. A filter never clears a bit, so its first bits show whether
- * it was replaced.
+ * filters would together lose the items of both. A filter has no id, but it never changes a subfilter's size
+ * or clears a bit. So its header and its first bits show whether it was replaced.
  */
 async function* filterPages(run: Run, key: Uint8Array): AsyncGenerator<Page, void> {
   const next = (iterator: number) => run<[number, Uint8Array]>("BF.SCANDUMP", key, iterator);
   const [firstEnd, firstBits] = await next(1);
   let [iterator, data] = await next(0);
-  const last = 1 + bytesOf(decodeLayout(data)!);
+  const layout = decodeLayout(data)!;
+  const last = 1 + bytesOf(layout);
   for (; iterator !== 0 && iterator <= last; [iterator, data] = await next(iterator))
     yield { type: "bloom", elements: [{ iterator, data }] };
+  if (!mayGrowInto(layout, decodeLayout((await next(0))[1])!)) throw new Refusal(REPLACED_FILTER);
   if (firstEnd === 0) return;
   const start = firstEnd - firstBits.length;
   const [end, bits] = await next(start);
   if (end - bits.length !== start || firstBits.some((byte, at) => (byte & (bits[at] ?? 0)) !== byte))
-    throw new Refusal("the filter was replaced while it was read");
+    throw new Refusal(REPLACED_FILTER);
+}
+
+function mayGrowInto(earlier: Layout, later: Layout): boolean {
+  return earlier.subfilters.every(({ bytes, hashes, items }, at) => {
+    const other = later.subfilters[at];
+    return other?.bytes === bytes && other.hashes === hashes && other.items >= items;
+  });
 }
 
 async function* listPages(

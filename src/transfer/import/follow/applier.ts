@@ -10,7 +10,7 @@ import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { commandsOf, inBlocks } from "./blocks.ts";
-import { withFilterDefaults } from "./filter-defaults.ts";
+import { possibleLoss, withFilterDefaults } from "./filter-defaults.ts";
 import { possibleDifference } from "./hidden-changes.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
@@ -76,7 +76,8 @@ export class Applier {
 
   #warnOfDifference(write: Write, database: number): void {
     const named = this.#namedKeys;
-    const difference = named.size < NAMED_KEYS_MAX ? possibleDifference(write) : undefined;
+    if (named.size === NAMED_KEYS_MAX) return;
+    const difference = possibleDifference(write) ?? possibleLoss(write, this.#source.filterDefaults);
     if (difference === undefined) return;
     const key = `${database} ${nameOfBytes(write.args[1]!)}`;
     if (named.has(key)) return;

@@ -5,7 +5,7 @@
 import { DEFAULT_SETTINGS } from "../../../data/bloom/layout.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
 import { fieldOf, textOf } from "../redis/redis-server.ts";
-import { upper, type Words, wordsOf } from "./units.ts";
+import { upper, type Words, type Write, wordsOf } from "./units.ts";
 
 /** For each setting of Redis: the option of BF.INSERT, and its default in the target. */
 const SETTINGS = [
@@ -14,14 +14,17 @@ const SETTINGS = [
   ["bf-expansion-factor", "EXPANSION", DEFAULT_SETTINGS.expansion],
 ] as const;
 
-/** The source's settings that differ from those of the target, by their option. */
-export type FilterDefaults = ReadonlyMap<string, string>;
+/**
+ * The source's settings that differ from those of the target, by their option. `undefined`: the source denies
+ * CONFIG GET, or predates Redis 8.
+ */
+export type FilterDefaults = ReadonlyMap<string, string> | undefined;
 
-/** The result is empty if the source denies CONFIG GET. */
 export async function filterDefaultsOf(link: RedisLink): Promise<FilterDefaults> {
   const reply = await link.call("CONFIG", "GET", "bf-*");
+  if (!Array.isArray(reply) || reply.length === 0) return undefined;
   const defaults = new Map<string, string>();
-  for (const [name, option, own] of Array.isArray(reply) ? SETTINGS : []) {
+  for (const [name, option, own] of SETTINGS) {
     const value = textOf(link, fieldOf(link, reply, name) ?? `${own}`);
     if (Number(value) !== own) defaults.set(option, value);
   }
@@ -30,7 +33,7 @@ export async function filterDefaultsOf(link: RedisLink): Promise<FilterDefaults>
 
 /** Adds the settings to a command that may create a filter. The command's own options take precedence. */
 export function withFilterDefaults(args: Words, defaults: FilterDefaults): Words {
-  if (defaults.size === 0) return args;
+  if (defaults === undefined || defaults.size === 0) return args;
   const name = upper(args[0]);
   const expansion = defaults.get("EXPANSION");
   if (name === "BF.RESERVE" && args.length === 4 && expansion !== undefined)
@@ -40,4 +43,16 @@ export function withFilterDefaults(args: Words, defaults: FilterDefaults): Words
   // With this setting, Redis ignores the option EXPANSION.
   if (expansion === "0") head.push(...wordsOf("NONSCALING"));
   return head.concat(name === "BF.INSERT" ? [] : wordsOf("ITEMS"), args.slice(2));
+}
+
+/**
+ * Like `possibleDifference`, for a filter that does not scale and may take its size from unknown settings.
+ */
+export function possibleLoss({ name, args }: Write, defaults: FilterDefaults): string | undefined {
+  if (defaults !== undefined || name !== "BF.INSERT") return undefined;
+  const options: string[] = [];
+  for (let at = 2; at < args.length && options.at(-1) !== "ITEMS"; at++) options.push(upper(args[at]));
+  if (!options.includes("NONSCALING") || (options.includes("CAPACITY") && options.includes("ERROR")))
+    return undefined;
+  return "may create a filter that does not scale, and the import cannot read the source's settings for it. Unless bf-initial-size and bf-error-rate have their defaults, the copy may lack items; compare BF.INFO in both servers";
 }
