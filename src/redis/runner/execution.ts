@@ -6,6 +6,7 @@ import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Call, ClientResponse, Query } from "../../../protocol/messages.ts";
+import { missingModuleNote } from "../../../protocol/resp/missing-modules.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts";
@@ -18,7 +19,7 @@ import type { Random } from "../../lib/prng.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
-import { type Arguments, hasArity } from "../arguments.ts";
+import { type Arguments, hasArity, optionName } from "../arguments.ts";
 import type { Wait } from "../blocking.ts";
 import { type Command, keysIn, type Resumable, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
@@ -212,7 +213,10 @@ export class Execution implements Environment, ScriptCaller {
 
   call(args: Arguments, reply: Reply, isReadOnly: boolean, allowsOom: boolean): string | undefined {
     const command = this.find(args);
-    if (command === undefined) return UNKNOWN;
+    if (command === undefined) {
+      const note = missingModuleNote(optionName(args[0]!));
+      return note === undefined ? UNKNOWN : `${UNKNOWN} ${note}`;
+    }
     if (!hasArity(args, command.arity)) return WRONG_ARITY;
     const error = subcommandError(command, args);
     if (error !== undefined) return error.includes("wrong number") ? WRONG_ARITY : UNKNOWN;

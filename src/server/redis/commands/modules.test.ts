@@ -25,6 +25,9 @@ test("a command of a missing module is unknown, and its error names the module",
     "-ERR unknown command 'ft.search', with args beginning with: 'index' '*' " +
       "(Flotilla does not have the Redis module for search)",
   );
+  expect(await client.call("EVAL", "return redis.pcall('TOPK.ADD', 'k', 'a')", "0")).toBe(
+    "-ERR Unknown Redis command called from script (Flotilla does not have the Redis module for Top-K)",
+  );
   expect(await client.call("VERIFY")).toBe("-ERR unknown command 'VERIFY', with args beginning with: ");
 });
 
