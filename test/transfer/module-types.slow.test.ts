@@ -147,6 +147,20 @@ test("a document or filter that cannot be stored is left out, and a dry run repo
   expect(await copy.client.command<string>(["JSON.GET", "spaced"])).toBe('{"b":2,"a":1.5}');
 });
 
+test("a record may hold all replies of BF.SCANDUMP, including the one that ends the scan", async () => {
+  await using node = await startNode();
+  const { client } = node;
+  await client.command(["BF.ADD", "original", "a"]);
+  const value: [number, { base64: string }][] = [];
+  while (value.at(-1)?.[0] !== 0) {
+    const command = ["BF.SCANDUMP", "original", value.at(-1)?.[0] ?? 0];
+    const [iterator, data] = await client.commandBytes<[number, Uint8Array]>(command);
+    value.push([iterator, { base64: data.toBase64() }]);
+  }
+  expect(await imported(client, fileOf(JSON.stringify({ key: "copy", type: "bloom", value })))).toEqual([]);
+  expect(await client.command<boolean[]>(["BF.MEXISTS", "copy", "a", "b"])).toEqual([true, false]);
+});
+
 test("a filter for a billion items moves through JSON Lines without its zeros", async () => {
   await using node = await startNode();
   await node.client.command(["BF.INSERT", "huge", "CAPACITY", 1_000_000_000, "ITEMS", "a"]);
@@ -225,11 +239,11 @@ test.each([
   await client.command(["BF.INSERT", "next{f}", ...replacement]);
   await client.command(["ACL", "SETUSER", "default", "-dump"]);
   const send = client.commandBytes.bind(client);
+  let hasReadHeader = false;
   using _rotating = spyOn(client, "commandBytes").mockImplementation(async (command) => {
-    const reply = await send(command);
-    if (command[0] === "BF.SCANDUMP" && command[2] === 0 && (await client.exists("next{f}")))
-      await send(["RENAME", "next{f}", "{f}"]);
-    return reply;
+    if (hasReadHeader && (await client.exists("next{f}"))) await send(["RENAME", "next{f}", "{f}"]);
+    hasReadHeader ||= command[0] === "BF.SCANDUMP" && command[2] === 0;
+    return send(command);
   });
   const job = testJob();
   const path = join(directory, "replaced.jsonl");

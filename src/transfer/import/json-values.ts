@@ -86,11 +86,11 @@ export function collectionOf(
     case "stream":
       return streamOf(items.map(pairOf), stream, keeps);
     case "bloom": {
-      const chunks = items.map(pairOf);
-      return {
-        type,
-        elements: chunks.map(([at, data]) => ({ iterator: integerOf(at), data: bytesOf(data) })),
-      };
+      const chunks = items
+        .map(pairOf)
+        .map(([at, data]) => ({ iterator: integerOf(at), data: bytesOf(data) }));
+      // The last reply of BF.SCANDUMP only ends the scan.
+      return { type, elements: chunks.filter(({ iterator, data }) => iterator > 0 || data.length > 0) };
     }
   }
 }
