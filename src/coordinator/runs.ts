@@ -133,7 +133,7 @@ export class Runs {
     this.#deps = deps;
     this.#machine = machine;
     this.#keys = keys;
-    this.#overlay = new Overlay(keys);
+    this.#overlay = new Overlay(keys, deps.host.budget.work.keepAlive);
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.budget.work);
     this.#layout = {
       shards: widthOf(keys.shards),

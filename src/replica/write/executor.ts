@@ -146,7 +146,7 @@ export class Executor implements EntryBuilder {
 
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
-    this.#overlay = new Overlay(deps.machine.data);
+    this.#overlay = new Overlay(deps.machine.data, deps.budget.work.keepAlive);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log };

@@ -46,6 +46,7 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  */
 export class Overlay {
   readonly #data: StoredKeys;
+  readonly #keepAlive: (() => void) | undefined;
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
@@ -65,8 +66,10 @@ export class Overlay {
   #lastKey: Uint8Array | undefined;
   #lastName = "";
 
-  constructor(data: StoredKeys) {
+  /** `keepAlive` sends overdue heartbeats during a slow read. */
+  constructor(data: StoredKeys, keepAlive?: () => void) {
     this.#data = data;
+    this.#keepAlive = keepAlive;
   }
 
   get mutations(): readonly Mutation[] {
@@ -232,7 +235,8 @@ export class Overlay {
     key: Uint8Array,
   ): KeyEntry | undefined {
     if (typeof entry === "number") return undefined;
-    return entry.read(this.#buffers, () => this.#data.get(shard, keyspace, key) ?? missingKey(shard));
+    const readApplied = (): KeyEntry => this.#data.get(shard, keyspace, key) ?? missingKey(shard);
+    return entry.read(this.#buffers, readApplied, this.#keepAlive);
   }
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {

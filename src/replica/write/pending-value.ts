@@ -3,6 +3,9 @@ import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 
+/** An edit may move the whole value. Moving this many bytes takes less than a millisecond. */
+const BYTES_PER_KEEP_ALIVE = 4 * 1024 * 1024;
+
 /**
  * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
  * Most are never applied here, because the next command finds their result in a kept collection.
@@ -20,12 +23,22 @@ export class PendingValue {
     this.#edits.push({ edit, revision });
   }
 
-  /** Borrowed until the next read. */
-  read(buffers: BufferPool, readApplied: () => KeyEntry): KeyEntry {
+  /**
+   * The result is borrowed until the next read. After a rollback, a read repeats all pending edits of the
+   * value, so it calls `keepAlive` regularly.
+   */
+  read(buffers: BufferPool, readApplied: () => KeyEntry, keepAlive?: () => void): KeyEntry {
     const before = this.#entry ?? readApplied();
     if (this.#edits.length === 0) return before;
     const entry = before instanceof EditedEntry ? before : new EditedEntry(before, buffers);
-    for (const { edit, revision } of this.#edits) entry.apply(edit, revision);
+    let movedBytes = 0;
+    for (const { edit, revision } of this.#edits) {
+      entry.apply(edit, revision);
+      movedBytes += entry.length;
+      if (movedBytes < BYTES_PER_KEEP_ALIVE) continue;
+      movedBytes = 0;
+      keepAlive?.();
+    }
     this.#edits = [];
     this.#entry = entry;
     return entry;

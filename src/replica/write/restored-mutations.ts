@@ -22,6 +22,8 @@ import { FULL_EDITED_BYTES } from "./write-transaction.ts";
 const FULL_LOGGED_BYTES = 1024 * 1024;
 /** What a mutation counts whose cost the leader does not know: it copies pages, or deletes a range. */
 const RANGE_BYTES = FULL_EDITED_BYTES / 16;
+/** Moving this many bytes within a value costs about as much as rewriting one byte in the engine. */
+const MOVED_PER_EDITED_BYTE = 16;
 const PAGE_NUMBER_END = 2 ** 48;
 
 /**
@@ -84,6 +86,8 @@ export class RestoredMutations {
     if (kind === "splice") {
       length = lengthAfterSplice(length, mutation.offset, mutation.length, mutation.value.length);
       if (length > VALUE_BYTES_MAX) refuse(mutation, "results in a value that is too long");
+      if (length !== entry.value.length)
+        this.editedBytes += Math.floor((length - mutation.offset) / MOVED_PER_EDITED_BYTE);
     }
     if (!(entry instanceof EditedEntry)) this.editedBytes += entry.value.length;
     this.editedBytes += Math.max(0, length - entry.value.length);
