@@ -323,10 +323,15 @@ test.each([
     ["BF.INSERT", "scaling", "ITEMS", "NONSCALING"],
     ["BF.INSERT", "explicit", "CAPACITY", 50, "ERROR", 0.1, "NONSCALING", "ITEMS", "a"],
     ["BF.INSERT", "fixed", "nonscaling", "ERROR", 0.1, "ITEMS", "a"],
+    ["BF.INSERT", "unexpanded", "EXPANSION", 0, "ITEMS", "a"],
+    ["BF.INSERT", "abbreviated", "NON", "I", "a"],
+    ["BF.INSERT", "scaling", "NOCREATE", "EXPANSION", 10, "ITEMS", "a"],
   ];
-  expect(await followed(copy.client, await exported(copy.client, "empty.rdb"), stream, settings)).toEqual([
-    expect.stringMatching(/"fixed".* the copy may lack items/),
-  ]);
+  expect(await followed(copy.client, await exported(copy.client, "empty.rdb"), stream, settings)).toEqual(
+    ["fixed", "unexpanded", "abbreviated"].map((key) =>
+      expect.stringMatching(new RegExp(`"${key}".* may lack items`)),
+    ),
+  );
 });
 
 test("import --follow loads both types from the snapshot, and replays their commands", async () => {

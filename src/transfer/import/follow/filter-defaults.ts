@@ -50,9 +50,11 @@ export function withFilterDefaults(args: Words, defaults: FilterDefaults): Words
  */
 export function possibleLoss({ name, args }: Write, defaults: FilterDefaults): string | undefined {
   if (defaults !== undefined || name !== "BF.INSERT") return undefined;
-  const options: string[] = [];
-  for (let at = 2; at < args.length && options.at(-1) !== "ITEMS"; at++) options.push(upper(args[at]));
-  if (!options.includes("NONSCALING") || (options.includes("CAPACITY") && options.includes("ERROR")))
-    return undefined;
+  // As in Redis, the first letters of an option identify it.
+  let options = "";
+  for (let at = 2; at < args.length && !upper(args[at]).startsWith("I"); at++)
+    options += ` ${upper(args[at])}`;
+  const isScaling = !/ N(?!\SC)| E(?!R)\S* 0\b/.test(options);
+  if (isScaling || (options.includes(" C") && options.includes(" ER"))) return undefined;
   return "may create a filter that does not scale, and the import cannot read the source's settings for it. Unless bf-initial-size and bf-error-rate have their defaults, the copy may lack items; compare BF.INFO in both servers";
 }
