@@ -106,12 +106,13 @@ test("a library that has become small again keeps no guess", async () => {
 });
 
 test.each([
-  ["table", "t = t or {} for i = 1, 6000 do t['k' .. i] = {v = ('x'):rep(900) .. i, e = i} end"],
+  // Lua hashes only some bytes of a long string, so these strings must differ throughout.
+  ["table", "t = t or {} for i = 1, 6000 do t['k' .. i] = {v = ('%04d'):format(i):rep(226), e = i} end"],
   ["string", "t = args[1]:rep(5e6)"],
 ])("the copy of a large %s does not cause a restart of the interpreter", async (type, change) => {
   await restartInterpreter();
   await load("local t", `if args[1] then ${change} end return type(t)`);
-  for (const digit of ["1", "2"]) await client.call(...call(digit));
+  for (const digit of ["1", "2"]) expect(await client.call(...call(digit))).toEndWith(type);
   for (let i = 0; i < 2; i++) expect(await client.call("FCALL", "f", "2", A, C)).toEndWith(type);
 });
 
