@@ -24,6 +24,8 @@ const MIB = 1024 * 1024;
  */
 const REPEATS = { withKeys: 20_000, withoutKeys: 200_000 } as const;
 const ELEMENTS = 10_000;
+/** On a slow machine, adding all elements to a filter at once exceeds the CPU limit of a command. */
+const FILTER_BATCH_ITEMS = 1000;
 const HUGE = "2000000000";
 /** Every position of a run of `a` is the beginning of a partial match. */
 const LONG_PATTERN = `*${"a".repeat(20_000)}b*`;
@@ -69,8 +71,10 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
       const list = batches[0]!.map(Number);
       return [["JSON.SET", key, "$", JSON.stringify({ ...members, number: 7, flag: true, list })]];
     }
-    case "bloom":
-      return [["BF.MADD", key, ...batches[0]!]];
+    case "bloom": {
+      const parts = Map.groupBy(batches[0]!, (_, at) => Math.floor(at / FILTER_BATCH_ITEMS));
+      return [...parts.values()].map((items) => ["BF.MADD", key, ...items]);
+    }
     case "list":
     case "set":
       return batches.map((batch) => [type === "list" ? "RPUSH" : "SADD", key, ...batch]);
