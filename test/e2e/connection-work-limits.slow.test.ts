@@ -18,7 +18,6 @@ const numbers = (count: number): string[] => Array.from({ length: count }, (_, i
 
 const cluster = sharedCluster({
   shards: "default",
-  keepsTimeouts: true,
   flags: ["--command-cpu-ms", "50", "--script-cpu-ms", "300", "--request-timeout-ms", "60000"],
 });
 const connect = (index = 0): Promise<RespClient> => RespClient.connect(cluster().nodes[index]!.port);
