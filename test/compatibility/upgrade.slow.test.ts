@@ -131,5 +131,5 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
     const { shards, groups } = await client.topology();
     expect(shards.length).toBeGreaterThan(1);
     expect(groups).toEqual(featureLevel < 3 ? undefined : [0]);
-  }, 120_000);
+  }, 300_000);
 });

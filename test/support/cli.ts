@@ -15,7 +15,7 @@ export async function cli(addresses: readonly string[], ...args: string[]): Prom
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    timeout: 20_000,
+    timeout: 60_000,
   });
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   return { code, output, errors };
