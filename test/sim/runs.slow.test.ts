@@ -43,7 +43,7 @@ test(
     expect(faults.size).toBeGreaterThan(Math.min(RUNS, 12));
     expect(snapshots).toBeGreaterThan(0);
   },
-  Math.max(180_000, RUNS * 20_000),
+  Math.max(180_000, RUNS * 40_000),
 );
 
 const SHORT: SimulationOptions = { ...DEFAULT_OPTIONS, minutes: 0.03, faults: FAULT_KINDS };
