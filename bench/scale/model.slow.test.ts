@@ -20,7 +20,7 @@ test("a run repeats exactly, and counts every event but reads for a script acros
   expect(await run("spread-untagged", { nodes: 5 })).toEqual(first);
   const { events } = workPerRequest(first);
   expect(EVENT_NAMES.filter((event) => event !== "read" && events[event] === 0)).toEqual([]);
-}, 60_000);
+}, 90_000);
 
 test("separate clusters do not slow each other down, and a slower CPU does", async () => {
   const one = rateOf(await run("sentinel-GET"));

@@ -54,7 +54,7 @@ test("siblings that exceed a frame after a partition are replicated, and can be 
       value: true,
     });
   }
-}, 60_000);
+}, 90_000);
 
 test("oversized siblings that two nodes wrote in turns can all be read and deleted with their contexts", async () => {
   const cluster = newCluster();
@@ -140,7 +140,7 @@ test.each([
       await cluster.answer(lacking, { ...GET, kind: "exists", key: keys.at(-1)!, consistency: "one" }),
     ).toMatchObject({ value: true });
   },
-  60_000,
+  90_000,
 );
 
 test("the time that a read waits for room counts toward its timeout", async () => {

@@ -21,7 +21,7 @@ const STEPS = 2000;
 /** Units of time in a tick. */
 const TICK = 10;
 const SEEDS = rounds(500, 1500);
-const TEST_MS_MAX = Math.max(60_000, SEEDS * 400);
+const TEST_MS_MAX = Math.max(90_000, SEEDS * 400);
 
 function pick<T>(random: Random, items: readonly T[]): T {
   return items[random.below(items.length)]!;

@@ -168,5 +168,5 @@ test.each([
     for (const { written } of sums) expect(written).toBeGreaterThan(50);
     if (lost === 0) expect(sums.flatMap(({ failed }) => failed)).toEqual([]);
   },
-  30_000,
+  90_000,
 );

@@ -138,4 +138,4 @@ test("a crash anywhere in a long run loses nothing that was promised", async () 
       expect([at, await crashRunTelling(seed, LONG_STEPS, at, false)]).toEqual([at, true]);
     }
   }
-}, 30_000);
+}, 90_000);

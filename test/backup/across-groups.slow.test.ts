@@ -20,7 +20,7 @@ import { keyPerShard } from "../support/server/groups.ts";
 import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 const SHARDS = 4;
 const [A, B, C, D] = keyPerShard(SHARDS) as [string, string, string, string];

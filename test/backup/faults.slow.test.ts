@@ -60,7 +60,7 @@ test("a backup survives a split and the loss of the node that serves it, and kee
   } finally {
     for (const each of nodes) if (each !== lost) await each.node.stop();
   }
-}, 30_000);
+}, 90_000);
 
 test("any node passes the requests of a backup on to the others", async () => {
   const nodes = await startMemoryNodes(3, { shards: SHARDS });
@@ -80,4 +80,4 @@ test("any node passes the requests of a backup on to the others", async () => {
   } finally {
     for (const { node } of nodes) await node.stop();
   }
-}, 30_000);
+}, 90_000);

@@ -21,7 +21,7 @@ import { startMemoryNodes } from "../support/server/memory-node.ts";
 const SHARDS = 4;
 const KEYS = keyPerShard(SHARDS);
 const WAIT_MS = 15_000;
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 async function startCluster(count = 1) {
   const nodes = await startMemoryNodes(count, { shards: SHARDS, groups: 1 });

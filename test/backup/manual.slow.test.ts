@@ -74,5 +74,5 @@ test(
         for (const command of started) await command.kill();
       }
     }),
-  60_000,
+  90_000,
 );

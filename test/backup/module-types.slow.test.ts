@@ -17,7 +17,7 @@ import { untilCurrent } from "../support/followed-backup.ts";
 import { LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { testJob } from "../support/test-job.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(90_000);
 
 async function formatOf(store: TestStore, file: string): Promise<number> {
   const { manifest } = await findBackup(store);

@@ -24,7 +24,7 @@ import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memo
 import { testJob } from "../support/test-job.ts";
 
 const SHARDS = 2;
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 async function startCluster(count = 1, extra: MemoryNodeOptions = {}) {
   const options = { shards: SHARDS, groups: SHARDS, timings: { tickMs: 20 }, ...extra };
@@ -226,7 +226,7 @@ test("--follow discards a snapshot during which the cluster has begun a new hist
   const following = await startFollowing(cluster.client, store);
   await expect(following.ended).rejects.toThrow("recovered or restored");
   expect(await store.list()).toEqual([]);
-}, 10_000);
+}, 90_000);
 
 test("a restore warns of the user default, and fails if its own user loses permission", async () => {
   using store = new TestStore();

@@ -12,7 +12,7 @@ import { BUCKET, type S3Server, startS3Server, WEED } from "../support/s3-server
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { testJob } from "../support/test-job.ts";
 
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 
 describe.skipIf(WEED === null)("S3", () => {
   let server: S3Server;

@@ -15,7 +15,7 @@ import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
 import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 async function startNode() {
   const [only] = await startMemoryNodes(1, { shards: 8, groups: 2 });

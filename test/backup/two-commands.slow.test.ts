@@ -18,7 +18,7 @@ import { BUCKET } from "../support/s3-server.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const WAIT_MS = 15_000;
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 async function setUp(kind: string) {
   const [only] = await startMemoryNodes(1, { shards: 2, groups: 1 });

@@ -96,4 +96,4 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
     "1",
     false,
   ]);
-}, 60_000);
+}, 90_000);

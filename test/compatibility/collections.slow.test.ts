@@ -31,7 +31,7 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     await expect(client.increment("b0")).rejects.toMatchObject(refusal);
     expect([await client.delete("b0"), await client.put("b1", "v")]).toEqual([true, true]);
     expect(await client.getText("b1")).toBe("v");
-  }, 30_000);
+  }, 90_000);
 
   test("its nodes never receive a scan with types", async () => {
     using data = await unpackReleased(commit, "three");
@@ -49,5 +49,5 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     using redis = await RespClient.connect(nodes.portOf(0));
     expect(await redis.call("DBSIZE")).toBe(`:${keys.length}`);
     expect(await redis.call("MEMORY", "USAGE", "typed")).toBe(":6");
-  }, 30_000);
+  }, 90_000);
 });

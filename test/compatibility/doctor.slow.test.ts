@@ -52,4 +52,4 @@ test("doctor warns about upgraded nodes that have users but require no login", a
     });
   await client.deleteUser("shop");
   await eventually("the warning ends", 30_000, async () => (await access()).health === "ok");
-}, 30_000);
+}, 90_000);

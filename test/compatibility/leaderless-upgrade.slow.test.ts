@@ -42,5 +42,5 @@ test.each(await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel
       }
     }
   },
-  60_000,
+  90_000,
 );

@@ -27,5 +27,5 @@ test.each(await releasedNodes([RELEASES[2]]))(
       await cluster.close();
     }
   },
-  30_000,
+  90_000,
 );

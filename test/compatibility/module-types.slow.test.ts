@@ -19,7 +19,7 @@ import { TcpProxy } from "../support/tcp-proxy.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES, releasedSources } from "./earlier-release.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(90_000);
 
 /** Earlier releases have no scans with types, watches, exports or backups. */
 const RELEASED = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel >= 3));

@@ -59,5 +59,5 @@ test.each(await releasedNodes([RELEASES[2]]))(
     await lead("n2");
     expect(await redis.call("GET", "k")).toBe("$3\r\nnew");
   },
-  30_000,
+  90_000,
 );

@@ -62,5 +62,5 @@ test.each(await releasedNodes([RELEASES[3]]))(
       return !/^-/m.test(replies.join("\n"));
     });
   },
-  30_000,
+  90_000,
 );

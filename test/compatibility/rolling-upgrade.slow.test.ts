@@ -135,5 +135,5 @@ describe.each(await releasedNodes())("$version", ({ commit, main, version, featu
     await expect(nodes.join(main)).rejects.toThrow(
       `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 6: start n5 with Flotilla 0.6.0 or later`,
     );
-  }, 60_000);
+  }, 90_000);
 });

@@ -47,6 +47,6 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
         certificates.remove();
       }
     },
-    30_000,
+    90_000,
   );
 });

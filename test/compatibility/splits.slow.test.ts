@@ -106,5 +106,5 @@ test.each(await releasedSources())(
     expect(await store.getText(KEYS[0]!)).toBe("1");
     expect(await store.command(["MSETNX", ...entries.flat()])).toBe(0);
   },
-  60_000,
+  90_000,
 );

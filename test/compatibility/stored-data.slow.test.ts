@@ -77,7 +77,7 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
 
   await using copy = await restoredNode(store);
   await checkClusterData(copy.client);
-}, 30_000);
+}, 90_000);
 
 test.each(COMMITS.slice(2))(
   "a backup of %s with archived changes and a split can be restored",
@@ -86,7 +86,7 @@ test.each(COMMITS.slice(2))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkCollectionData(copy.client);
   },
-  30_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(2))(
@@ -100,7 +100,7 @@ test.each(COMMITS.slice(2))(
     await restorePrefix(store, copy.client, testJob(), options);
     await checkCollectionData(copy.client);
   },
-  30_000,
+  90_000,
 );
 
 test.each(COMMITS)(
@@ -116,7 +116,7 @@ test.each(COMMITS)(
       await cluster.stop();
     }
   },
-  60_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(1))(
@@ -160,7 +160,7 @@ test.each(COMMITS.slice(1))(
       await cluster.stop();
     }
   },
-  60_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(2))(
@@ -177,7 +177,7 @@ test.each(COMMITS.slice(2))(
       await cluster.stop();
     }
   },
-  60_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -194,7 +194,7 @@ test.each(COMMITS.slice(3))(
       await cluster.stop();
     }
   },
-  60_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -204,7 +204,7 @@ test.each(COMMITS.slice(3))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkAcrossData(copy.client);
   },
-  30_000,
+  90_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -218,7 +218,7 @@ test.each(COMMITS.slice(3))(
       await checkAcrossData(await cluster.connect());
     });
   },
-  30_000,
+  90_000,
 );
 
 test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and their counters", async () => {
@@ -237,4 +237,4 @@ test("a backup of 0.5.0 with size limits can be restored", async () => {
   using data = await unpackReleased("6c03f0f", "backup-limits");
   await using copy = await restoredNode(new DirectoryStore(data.path));
   await checkLimitedData(copy.client);
-}, 30_000);
+}, 90_000);

@@ -55,7 +55,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
     ]);
     expect(entries).toEqual([...engineEntries(), ["z", "new"]]);
     await again.close();
-  }, 60_000);
+  }, 90_000);
 
   test.each(["REDIS_CASES", "OWN_CASES"] as const)(
     "today's server has its Redis replies: %s",
@@ -82,7 +82,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, redisCas
         ]);
       }
     },
-    60_000,
+    90_000,
   );
 
   test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {

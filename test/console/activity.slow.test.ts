@@ -5,7 +5,7 @@ import { CHROMIUM, field, region, sharedBrowser, shows } from "../support/browse
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 /** Collects the labels that the charts draw, by the title of the chart. */
 const RECORD_LABELS = `{

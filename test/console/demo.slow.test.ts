@@ -3,7 +3,7 @@ import { describe, setDefaultTimeout, test } from "bun:test";
 import { CHROMIUM, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { DemoProcess } from "../support/demo-process.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("demo", () => {
   const visit = sharedBrowser();

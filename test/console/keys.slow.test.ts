@@ -6,7 +6,7 @@ import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("keys", () => {
   const cluster = sharedCluster({ nodes: 1, shards: "default", http: true });

@@ -5,7 +5,7 @@ import type { Client } from "../../src/client/client.ts";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("late responses", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

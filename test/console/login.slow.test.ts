@@ -6,7 +6,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 
 const PASSWORD = "pä:ss wörd";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("login", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

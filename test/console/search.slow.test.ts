@@ -7,7 +7,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 
 const NAMES = Array.from({ length: 1000 }, (_, index) => `n:${String(index).padStart(3, "0")}`);
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("search", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

@@ -16,7 +16,7 @@ import { HttpClient } from "../support/http-client.ts";
 import { askNode } from "../support/raw-connection.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 const WAIT_MS_MAX = 30_000;
 

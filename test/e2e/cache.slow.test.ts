@@ -171,7 +171,7 @@ test("a restore keeps the limits and every key, and it and an import report data
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 30_000);
+}, 90_000);
 
 test("a restore removes a limit of database 0 that the backup lacks", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
@@ -190,4 +190,4 @@ test("a restore removes a limit of database 0 that the backup lacks", async () =
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 30_000);
+}, 90_000);

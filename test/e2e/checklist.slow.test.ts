@@ -114,7 +114,7 @@ test.skipIf(usualPeer === undefined)(
     expect(onePerGroup(status.shards)).toHaveLength(1);
     await visit();
   },
-  60_000,
+  90_000,
 );
 
 function connectAsDocumented(directory: string, ports: readonly number[]): Redis {

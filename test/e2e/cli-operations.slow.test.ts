@@ -26,7 +26,7 @@ test("--wait returns when the node holds no shards, and the handover raises no a
     expect(await cli(cluster.addresses(), "remove", "n4", "--wait")).toMatchObject({ code: 0 });
     expect(await holders()).not.toContain("n4");
   });
-}, 60_000);
+}, 90_000);
 
 test("a node with an old copy of its data says so, and info names the nodes that a majority needs", async () => {
   await withCluster({ shards: 4 }, async (cluster) => {

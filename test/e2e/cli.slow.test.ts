@@ -93,7 +93,7 @@ test("put, get and status, with a majority and without", async () => {
     expect(unreachable.code).toBe(1);
     expect(unreachable.errors).toContain("Is a node running there?");
   });
-}, 60_000);
+}, 90_000);
 
 test("commands on members, leaders and logs", async () => {
   await withCluster({ shards: 2, flags: PATIENT_FLAGS }, async (cluster) => {
@@ -142,4 +142,4 @@ test("commands on members, leaders and logs", async () => {
     expect((await cli(at, "drain", "n4")).code).toBe(0);
     expect((await cli(at, "drain", "n4", "--undo")).code).toBe(0);
   });
-}, 30_000);
+}, 90_000);

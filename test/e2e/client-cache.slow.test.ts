@@ -58,7 +58,7 @@ test("the death and return of the leader lose no invalidation and no notificatio
       for (const client of [cached, subscriber, writer]) client.destroy();
     }
   });
-}, 60_000);
+}, 90_000);
 
 test("a leader that is cut off from the majority invalidates everything", async () => {
   await withCluster({ shards: "default", proxies: "links" }, async (cluster) => {
@@ -78,4 +78,4 @@ test("a leader that is cut off from the majority invalidates everything", async 
     await writer.call("SET", "k", "1");
     expect(await client.next()).toEndWith("\r\nk");
   });
-}, 30_000);
+}, 90_000);

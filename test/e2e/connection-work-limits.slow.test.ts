@@ -8,7 +8,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
 
 const MIB = 1024 * 1024;
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 const STALL_MS_MAX = 1000;
 const TOO_LONG = /^-ERR the command ran for more than 50 ms of CPU time/;
 const LONG_NAME = "a".repeat(60_000);

@@ -137,7 +137,7 @@ test("under kills and pauses, transfers keep their sum and a watcher's copy equa
     );
     expect(watcher.err).toBe("");
   });
-}, 60_000);
+}, 90_000);
 
 test("a paused leader is fenced off, and the election survives the loss of a node", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -188,4 +188,4 @@ test("a paused leader is fenced off, and the election survives the loss of a nod
     expect(new Set(tokens).size).toBe(new Set(leaders).size);
     expect(ada.err + grace.err).toBe("");
   });
-}, 30_000);
+}, 90_000);

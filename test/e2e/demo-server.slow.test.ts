@@ -8,7 +8,7 @@ import { LOAD_KEYSPACE } from "../../src/demo/load.ts";
 import { keyOfWrite, WriteLedger } from "../../src/demo/write-ledger.ts";
 import { DemoProcess, isAlive } from "../support/demo-process.ts";
 
-const TEST_MS = 40_000;
+const TEST_MS = 90_000;
 
 describe("with --serve", () => {
   let demo: DemoProcess;

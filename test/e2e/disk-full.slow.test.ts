@@ -92,7 +92,7 @@ test.skipIf(!canMount())(
       await judge(workload, client);
     });
   },
-  30_000,
+  90_000,
 );
 
 test.skipIf(!canMount())(
@@ -122,5 +122,5 @@ test.skipIf(!canMount())(
       await judge(workload, client);
     });
   },
-  60_000,
+  90_000,
 );

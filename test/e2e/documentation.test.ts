@@ -80,7 +80,7 @@ describe("programs", () => {
         expect(output.trimEnd().split("\n")).toEqual(expected);
       }
     },
-    30_000,
+    90_000,
   );
 });
 

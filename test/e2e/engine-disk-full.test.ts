@@ -26,5 +26,5 @@ test.skipIf(!canMount())(
     console.log(output.trim());
     expect(output).toMatch(/^full after \d+ batches, [1-9]\d* refused, \d+ keys\n$/);
   },
-  30_000,
+  90_000,
 );

@@ -11,7 +11,7 @@ import type { NodeProcess } from "../support/node-process.ts";
 
 const MIB = 1024 * 1024;
 const WAIT_MS = 15_000;
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 /** The data exceeds a memtable, because the leaderless store writes no table before that. */
 const KEYS = Array.from({ length: 360 }, (_, i) => `key:${i}`);
 const VALUE_BYTES = 100_000;

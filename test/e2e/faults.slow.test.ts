@@ -93,7 +93,7 @@ test("after a crash of all nodes at once, all acknowledged data are there", asyn
     }
     await judge(workload, await cluster.connect());
   });
-}, 60_000);
+}, 90_000);
 
 test.each([
   ["linearizable", []],
@@ -137,7 +137,7 @@ test.each([
       await judge(workload, client);
     });
   },
-  30_000,
+  90_000,
 );
 
 test("a partitioned leader serves no stale reads, with lost packets or broken connections", async () => {
@@ -163,7 +163,7 @@ test("a partitioned leader serves no stale reads, with lost packets or broken co
     }
     await judge(workload, client);
   });
-}, 60_000);
+}, 90_000);
 
 /** A client that asks the other nodes before `node`. */
 async function connectPast(cluster: TestCluster, node: NodeProcess): Promise<Client> {

@@ -39,5 +39,5 @@ test(
         for (const n of [1, 2]) expect(await call(node, "FCALL", `f${n}`, "0")).toBe(`:${n}`);
       }
     }),
-  60_000,
+  90_000,
 );

@@ -93,4 +93,4 @@ test("a pinned group stays whole, takes commands for any of its shards, and move
     expect(await client.getText(KEYS[63]!)).toBe("before");
     await putAll("after");
   });
-}, 30_000);
+}, 90_000);

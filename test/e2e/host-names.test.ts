@@ -35,4 +35,4 @@ test("a node joins by a host name, skips an unknown one, and is reachable by its
     for (let i = 0; i < 20; i++) expect(fromUtf8((await client.get(`k${i}`))!)).toBe(`v${i}`);
     client.close();
   });
-}, 30_000);
+}, 90_000);

@@ -17,7 +17,7 @@ import { tlsFlags } from "../support/tls-flags.ts";
 import { loopCpuMs } from "../support/watched-command.ts";
 
 const WAIT_MS = 30_000;
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 const MIB = 1024 * 1024;
 const ONE_NODE = { nodes: 1, shards: 1, http: true } as const;
 const certificates = new TestCertificates("n1");

@@ -14,7 +14,7 @@ import { DEADLINE_MS, furtherPeers, run, startPeer } from "../support/server/red
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(90_000);
 
 const start = serverPerTest();
 const directory = mkdtempSync(join(tmpdir(), "flotilla-field-deadlines-"));

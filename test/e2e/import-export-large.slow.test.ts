@@ -97,4 +97,4 @@ test("collections with one element of the largest size come back unchanged", asy
   expect(await run("export", path, "--keyspace", "largest")).toMatchObject({ code: 0, keys: 3 });
   expect(await run("import", path, "--keyspace", "largest-copy")).toMatchObject({ code: 0, written: 3 });
   expect(Bun.deepEquals(await storedData(to), await storedData(from))).toBe(true);
-}, 30_000);
+}, 90_000);

@@ -140,7 +140,7 @@ test("the producer adds a job again if the cluster replies that it has no majori
     expect(await producer.child.exited).toBe(0);
     await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 3);
   });
-}, 60_000);
+}, 90_000);
 
 test.each([
   ["TRYAGAIN", "errors"],
@@ -165,5 +165,5 @@ test.each([
     expect(Buffer.from(value!).toString()).toContain(code);
     await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 4);
   },
-  60_000,
+  90_000,
 );

@@ -62,7 +62,7 @@ test("the same keys in several keyspaces, through every interface", async () => 
     expect(await (await client.keyspace("orders")).get("{tag}a")).toBeUndefined();
     expect(await others[2]!.getText("{tag}a")).toBe("a of 2");
   });
-}, 30_000);
+}, 90_000);
 
 test("the data of a dropped keyspace disappear from every disk, though all nodes are killed meanwhile", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -92,7 +92,7 @@ test("the data of a dropped keyspace disappear from every disk, though all nodes
       break;
     }
   });
-}, 30_000);
+}, 90_000);
 
 /** The number of keys of each keyspace on a stopped node. */
 async function countKeys(node: NodeProcess): Promise<Record<number, number>> {

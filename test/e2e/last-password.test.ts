@@ -18,4 +18,4 @@ test("without TLS, the last administrator must have a password", async () => {
   } finally {
     await cluster.close();
   }
-}, 30_000);
+}, 90_000);

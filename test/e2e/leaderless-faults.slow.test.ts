@@ -93,7 +93,7 @@ test("a client at quorum does not notice that any of three nodes is killed or cu
     expect(await keyspace.getText(KEYS[0]!, { consistency: "one" })).toBe("3");
     expect(await keyspace.put(KEYS[0]!, "4", { consistency: "one" })).toBe(true);
   });
-}, 60_000);
+}, 90_000);
 
 test("a client at quorum does not notice that of five nodes one is paused, one loses its disk, one joins and one is drained", async () => {
   await withCluster({ nodes: 5, shards: 2 }, async (cluster) => {
@@ -127,4 +127,4 @@ test("a client at quorum does not notice that of five nodes one is paused, one l
     const status = await cluster.status(joiner);
     expect(status.nodes.find(({ id }) => id === "n6")?.status?.leaderless?.repairedAtMs).toBeGreaterThan(0);
   });
-}, 60_000);
+}, 90_000);

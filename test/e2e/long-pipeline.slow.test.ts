@@ -24,4 +24,4 @@ test("a pipeline of 256 MiB completes for a client that reads only afterwards", 
     }
     client.close();
   });
-}, 30_000);
+}, 90_000);

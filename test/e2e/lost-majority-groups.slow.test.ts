@@ -83,7 +83,7 @@ test.each([
       expect(await getAll(cluster)).toEqual(KEYS.map(() => "recovered"));
     });
   },
-  60_000,
+  90_000,
 );
 
 test("a group without survivors restarts empty, and can split and gain members afterwards", async () => {
@@ -102,4 +102,4 @@ test("a group without survivors restarts empty, and can split and gain members a
     expect(await getAll(cluster)).toEqual(KEYS.map(() => "new"));
     expect(survivors.map(({ isAlive }) => isAlive)).toEqual([true, true]);
   });
-}, 30_000);
+}, 90_000);

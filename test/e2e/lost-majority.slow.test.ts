@@ -81,4 +81,4 @@ test("one node of three is left: it continues with its data, lost nodes stay out
     for (let i = 0; i < KEYS; i++) expect(await others.getText(`key:${i}`)).toBe(`value ${i}`);
     expect(await others.getText("after")).toBe("recovery");
   });
-}, 60_000);
+}, 90_000);

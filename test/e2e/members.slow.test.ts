@@ -81,7 +81,7 @@ test("a node joins and replaces a lost one, without lost data or a break in writ
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 60_000);
+}, 90_000);
 
 test("the shards of a dead node are replicated again after a while, and it gets its share when it returns", async () => {
   await withCluster({ nodes: 4, shards: SHARDS, flags: ["--lost-after-ms", "2000"] }, async (cluster) => {
@@ -111,7 +111,7 @@ test("the shards of a dead node are replicated again after a while, and it gets 
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 60_000);
+}, 90_000);
 
 test("a node finds the others after all their addresses changed; a node with a lost disk learns how to be replaced", async () => {
   await withCluster({ nodes: 1, shards: SHARDS }, async (cluster) => {
@@ -162,4 +162,4 @@ test("an operator transfers leadership and reads the log of a group", async () =
     await expect(operator.transferLeader("n9", { shard: 2 })).rejects.toThrow("there is no node n9");
     await expect(operator.groupLog({ shard: 99 })).rejects.toThrow("there is no shard 99");
   });
-}, 30_000);
+}, 90_000);

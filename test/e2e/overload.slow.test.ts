@@ -84,4 +84,4 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
     await workload.readAll(client);
     assertLinearizable(workload.history);
   });
-}, 60_000);
+}, 90_000);

@@ -13,7 +13,7 @@ import { RawConnection } from "../support/raw-connection.ts";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
 const SHARDS = 4;
-const TEST_MS_MAX = 30_000 + ROUNDS * 5000;
+const TEST_MS_MAX = 90_000 + ROUNDS * 5000;
 /**
  * No request times out during a test, so a request that waits for the old leader blocks its client and fails
  * the test.

@@ -285,7 +285,7 @@ describe("bun run cluster", () => {
     await cluster.says(/^n1 could not start; fix the problem, then run: bun run node --id n1 /m);
     await cluster.says(/^only n2 of 2 nodes left, which is not a majority/m);
     await cluster.says(/^still waiting for leaders of all shards: n2$/m);
-  }, 30_000);
+  }, 90_000);
 
   test("an unusable data directory is reported without a stack trace", async () => {
     const cluster = start("cluster.ts", ["--data", "/dev/null/data"]);

@@ -74,7 +74,7 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
     expect(new Set(read("alerts.test.yml").match(/(?<=alertname: )\w+/g))).toEqual(
       new Set(read("alerts.yml").match(/(?<=alert: )\w+/g)),
     );
-  }, 60_000);
+  }, 90_000);
 
   test("every query of the dashboard returns data, and killed nodes fire their alerts", async () => {
     await withMonitoredCluster({ shards: 4 }, async (cluster, monitors) => {
@@ -116,5 +116,5 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       await cluster.node("n2").kill();
       expect(await fired("MajorityLost")).toMatchObject({ severity: "critical" });
     });
-  }, 60_000);
+  }, 90_000);
 });

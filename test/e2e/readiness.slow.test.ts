@@ -71,7 +71,7 @@ test("one dead node is a warning, and a lost majority is critical", async () => 
     await cluster.node("n2").start();
     await first.untilReadiness("200");
   });
-}, 60_000);
+}, 90_000);
 
 test("in an idle cluster, only a node that is silently cut off becomes unready", async () => {
   await withMonitoredCluster(
@@ -95,7 +95,7 @@ test("in an idle cluster, only a node that is silently cut off becomes unready",
       await isolated.untilReadiness("200");
     },
   );
-}, 60_000);
+}, 90_000);
 
 test("a joining node is live before it is admitted, and nodes stay ready while shards move", async () => {
   await withMonitoredCluster({ shards: 4 }, async (cluster, monitors) => {

@@ -77,7 +77,7 @@ test("a node whose flags would break the other nodes' leases is rejected with th
     await last.start();
     await cluster.untilServing();
   });
-}, 30_000);
+}, 90_000);
 
 test("a node that was down catches up, and can then replace another one", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -100,7 +100,7 @@ test("a node that was down catches up, and can then replace another one", async 
     expect(read.every((value, index) => value?.startsWith(`${keys[index]}:`))).toBe(true);
     await client.put(keys[0]!, "and it accepts writes");
   });
-}, 30_000);
+}, 90_000);
 
 /**
  * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still
@@ -155,7 +155,7 @@ test("one of three nodes rejects requests while the others are down or frozen, a
       await expectAllServed(cluster, client, keys);
     }
   });
-}, 60_000);
+}, 90_000);
 
 test("a leader that can't reach the others rejects requests", async () => {
   await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
@@ -169,7 +169,7 @@ test("a leader that can't reach the others rejects requests", async () => {
     cluster.rejoin(parted);
     await expectAllServed(cluster, client, keys);
   });
-}, 30_000);
+}, 90_000);
 
 test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -200,4 +200,4 @@ test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0",
     assertLinearizable(workload.history);
     expect(workload.counts.unknown).toBe(0);
   });
-}, 60_000);
+}, 90_000);

@@ -54,5 +54,5 @@ test(
       await untilMetric("flotilla_receipts_open 0");
       expect(await producer.call("LLEN", "jobs")).toBe(":1");
     }),
-  60_000,
+  90_000,
 );

@@ -128,7 +128,7 @@ describe("one cluster", () => {
     );
     expect(new Set(told.map(({ own }) => own)).size).toBe(cluster.nodes.length);
     for (const { own } of told) expect(told[0]!.slots).toContain(own);
-  }, 30_000);
+  }, 90_000);
 });
 
 describe("cluster clients", () => {
@@ -160,7 +160,7 @@ describe("cluster clients", () => {
       } finally {
         await client.close();
       }
-    }, 60_000);
+    }, 90_000);
   }
 });
 

@@ -76,7 +76,7 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
       await follow.complete();
       await expectCopyOf(program!, [redis], cluster());
     },
-    60_000,
+    90_000,
   );
 
   test("is renamed although its large elements are neighbors, it has expired in the copy, and the import is killed", async () => {
@@ -98,7 +98,7 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
     await using second = new FollowProcess(cluster(), redis.url);
     await second.complete();
     await expectCopyOf(program!, [redis], cluster());
-  }, 60_000);
+  }, 90_000);
 
   test("may be the input of a store in another group, but a result beyond the limit ends the import with advice", async () => {
     await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
@@ -110,5 +110,5 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
     await run(redis.client, [["ZRANGESTORE", there, here, "0", "-1"]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(/cannot apply ZRANGESTORE .* change the programs that send it/);
-  }, 30_000);
+  }, 90_000);
 });

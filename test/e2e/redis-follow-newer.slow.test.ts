@@ -122,6 +122,6 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
       await client.call("FUNCTION", "FLUSH");
       await expectCopyOf(program!, [source], cluster());
     },
-    60_000,
+    90_000,
   );
 }

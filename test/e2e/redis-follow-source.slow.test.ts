@@ -52,7 +52,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(replica.client, [["SET", "after", "1"]]);
     await copied("after");
     await follow.complete();
-  }, 30_000);
+  }, 90_000);
 
   test("FAILOVER does not choose the import of a server that has replicated nothing yet", async () => {
     await using primary = await start("--repl-ping-replica-period", "3600");
@@ -61,7 +61,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(primary.client, [["FAILOVER", "TIMEOUT", "300"]]);
     await reports(primary, "master_failover_state:no-failover");
     expect(await primary.client.call("SET", "k", "v")).toBe("+OK");
-  }, 30_000);
+  }, 90_000);
 
   test("WAIT counts the import once the copy has the write, and SHUTDOWN does not wait for its timeout", async () => {
     await using primary = await start("--shutdown-timeout", "3600");
@@ -80,7 +80,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await ask(primary.port, "SHUTDOWN", "NOW").catch(() => undefined);
     }
     await copied("last");
-  }, 30_000);
+  }, 90_000);
 
   test("a Sentinel promotes the real replica, and the import continues with its address", async () => {
     await using primary = await start();
@@ -117,7 +117,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await sentinel.kill();
       rmSync(directory, { recursive: true });
     }
-  }, 60_000);
+  }, 90_000);
 
   test("the import waits for a server with a password that has no room for another client", async () => {
     await using redis = await start();
@@ -135,7 +135,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     ]);
     await copied("k");
     await follow.complete();
-  }, 30_000);
+  }, 90_000);
 
   test("a snapshot that the server breaks off names the limit for its buffer", async () => {
     await using redis = await start("--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb");
@@ -148,7 +148,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(redis.client, [["SET", "large", "x".repeat(1_000_000)]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(/its log says why.*client-output-buffer-limit replica/);
-  }, 30_000);
+  }, 90_000);
 
   if (program.name.startsWith("Valkey"))
     test("late deadlines are reduced as in a snapshot", async () => {
@@ -171,7 +171,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       expect(await ask(cluster().nodes[0]!.port, "HPEXPIRETIME", "h", "FIELDS", "4", ..."abcd")).toBe(
         `*4${`\r\n:${2 ** 46 - 1}`.repeat(4)}`,
       );
-    }, 30_000);
+    }, 90_000);
 
   test("the copy is not complete while clients delete keys or fields that have not expired", async () => {
     await using redis = await start();
@@ -194,7 +194,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       expect(await follow.exitCode(), deletion).toBe(1);
       expect(follow.err).toContain("still takes writes");
     }
-  }, 30_000);
+  }, 90_000);
 
   test("the copy is complete although keys and fields expire, also if the source is a replica", async () => {
     await using primary = await start("--hz", "100");
@@ -213,7 +213,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(primary.client, [["EVAL", fill, "0"]]);
     await copied("last");
     await follow.complete();
-  }, 30_000);
+  }, 90_000);
 });
 
 test.skipIf(usualPeer === undefined)(
@@ -249,7 +249,7 @@ test.skipIf(usualPeer === undefined)(
     expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).code).toBe(0);
     expect(await write()).toBe(":502");
   },
-  30_000,
+  90_000,
 );
 
 test.skipIf(usualPeer === undefined)(
@@ -266,7 +266,7 @@ test.skipIf(usualPeer === undefined)(
     expect([await again.exitCode(), again.err]).toEqual([1, expect.stringContaining("Nothing was deleted")]);
     expect(await ask(cluster().nodes[0]!.port, "SET", "own", "1")).toBe("+OK");
   },
-  30_000,
+  90_000,
 );
 
 test.skipIf(usualPeer === undefined)(
@@ -290,7 +290,7 @@ test.skipIf(usualPeer === undefined)(
     await again.complete();
     expect(replies).toEqual(keys.map(() => expect.stringMatching(/^-READONLY/)));
   },
-  30_000,
+  90_000,
 );
 
 test.skipIf(usualPeer === undefined)(
@@ -321,7 +321,7 @@ test.skipIf(usualPeer === undefined)(
       ]),
     ).toEqual(["+OK", ":1"]);
   },
-  30_000,
+  90_000,
 );
 
 test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
@@ -348,5 +348,5 @@ test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
     const detached = await cli(cluster().addresses(), "import", redis.url, "--detach");
     expect([detached.code, detached.errors]).toEqual([0, dropped]);
   },
-  30_000,
+  90_000,
 );

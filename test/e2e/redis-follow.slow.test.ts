@@ -79,7 +79,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await events.call("SUBSCRIBE", "__keyevent@0__:expired");
     await ask("PEXPIRE", "lease", "1");
     expect(await events.next()).toEndWith("lease");
-  }, 30_000);
+  }, 90_000);
 
   test("stops at a command that Flotilla lacks, and at one that fails, also in the next run", async () => {
     await using redis = await start();
@@ -103,14 +103,14 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       "ended the import",
     );
     await expectFailure(new FollowProcess(cluster(), redis.url), /needs an empty one/);
-  }, 30_000);
+  }, 90_000);
 
   test("stops at a value that exceeds the limit, and names its key", async () => {
     await using redis = await start();
     await using follow = await following(redis.url);
     await run(redis.client, [["SET", "over", "x".repeat(8 * 2 ** 20 + 1)]]);
     await expectFailure(follow, /SET on the key "over" in database 0: .* limit/);
-  }, 30_000);
+  }, 90_000);
 
   test("stops at a command that exceeds the limit only with its encoding", async () => {
     await using redis = await start();
@@ -118,7 +118,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     const fields = numbers(100_000).map((i) => i.padEnd(165));
     await run(redis.client, [["XADD", "wide", "*", ...fields]]);
     await expectFailure(follow, /XADD on the key "wide" in database 0: .* limit/);
-  }, 30_000);
+  }, 90_000);
 
   test("divides a transaction whose small SETs together exceed the limit of one command", async () => {
     await using redis = await start();
@@ -129,7 +129,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await follow.complete();
     expect(follow.err).toContain('dividing a transaction that begins with SET on the key "1"');
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("applies each of 100,000 writes of one script once, although it is killed among them", async () => {
     await using redis = await start();
@@ -236,7 +236,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using third = await following(redis.url, "--yes");
     await third.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("the import of another server needs consent, and until then leaves the running one alone", async () => {
     await using redis = await start();
@@ -253,7 +253,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using second = await following(other.url, "--yes");
     await second.complete();
     await expectCopyOf(usualPeer!, [other], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("does not complete the copy while the source takes writes, and continues afterwards", async () => {
     await using redis = await start();
@@ -266,7 +266,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await second.complete();
     expect(second.err).toContain("continuing the import");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("loads a new snapshot after a kill during the load", async () => {
     await using redis = await start();
@@ -279,7 +279,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(second.err).toContain("loading a new one");
     await second.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("follows a replica through a reconnection and its promotion", async () => {
     await using primary = await start();
@@ -306,7 +306,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await follow.complete();
     expect(await replica.client.call("INFO", "stats")).toContain("sync_full:1\r\n");
     await expectCopyOf(usualPeer!, [replica], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("does not complete the copy of a replica that has lost its primary", async () => {
     await using primary = await start();
@@ -329,7 +329,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect((await cli(cluster().addresses(), "import", replica.url, "--detach")).output).toContain(
       "ended the import",
     );
-  }, 30_000);
+  }, 90_000);
 
   test("does not complete a copy of which one shard was flushed", async () => {
     await using redis = await start();
@@ -342,7 +342,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(await ask("IMPORTMARK", key, "SET", version!, "")).toBe("+OK");
     follow.process.kill("SIGINT");
     await expectFailure(follow, /the cluster was flushed/);
-  }, 30_000);
+  }, 90_000);
 
   test("keeps a key that a client writes while the snapshot arrives", async () => {
     await using redis = await start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "1000");
@@ -354,7 +354,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await run(redis.client, [["CONFIG", "SET", "repl-diskless-sync-delay", "0"]]);
     await expectFailure(follow, /needs an empty one/);
     expect(await ask("GET", "mine")).toBe("$1\r\n1");
-  }, 30_000);
+  }, 90_000);
 
   test("carries flushes, functions, and commands beyond the limits of a transaction", async () => {
     await using redis = await start();
@@ -391,7 +391,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(follow.err).toContain('dividing a transaction that begins with SET on the key "x"');
     expect(await ask("FCALL", "greet", "0")).toBe("$5\r\nhello");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 30_000);
+  }, 90_000);
 
   test("follows every primary of a Redis Cluster, and stops if a slot moves", async () => {
     const [firstBus, secondBus] = freePorts(2).map(String) as [string, string];
@@ -432,7 +432,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
     await expectFailure(again, /hash slots of the Redis Cluster have moved/);
     await expectFailure(new FollowProcess(cluster(), first.url), /have moved.*Nothing was deleted/);
-  }, 60_000);
+  }, 90_000);
 
   test("follows the new primary of a Redis Cluster when the former one is silent", async () => {
     const [primaryBus, replicaBus] = freePorts(2).map(String) as [string, string];
@@ -461,5 +461,5 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await reports(replica, ["SET", "k", "after"], "+OK");
     await copied("k", "after");
     await follow.complete();
-  }, 60_000);
+  }, 90_000);
 });

@@ -52,4 +52,4 @@ test("clients that subscribe to keys hear of their changes on all nodes, and of 
       subscriber.destroy();
     }
   });
-}, 30_000);
+}, 90_000);

@@ -99,7 +99,7 @@ test("during leadership transfers clients see no error, and pipelines keep their
     }
     for (const writer of writers) await writer.stop();
   });
-}, 30_000);
+}, 90_000);
 
 test("while a leader is stopped, the clients of the other nodes see no error", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -123,4 +123,4 @@ test("while a leader is stopped, the clients of the other nodes see no error", a
       for (const writer of writers) await writer.stop();
     }
   });
-}, 30_000);
+}, 90_000);

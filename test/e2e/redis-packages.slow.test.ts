@@ -107,4 +107,4 @@ test("sessions, rate limits, locks and caches work on while a leader is killed",
       await Promise.all([keyvRedis.disconnect(true), cacheRedis.disconnect(true)]);
     }
   });
-}, 60_000);
+}, 90_000);

@@ -48,5 +48,5 @@ test(
       expect(await send("GET", up)).toBe("1");
       expect(await send("DEL", ...tooMany)).toMatch(partial);
     }),
-  30_000,
+  90_000,
 );

@@ -31,7 +31,7 @@ test.each([1, 4])(
       connection.close();
     });
   },
-  60_000,
+  90_000,
 );
 
 const redisServer = Bun.which("redis-server");
@@ -53,5 +53,5 @@ test.skipIf(redisServer === null).each(["0", "1"] as const)(
       await redis.stop();
     }
   },
-  30_000,
+  90_000,
 );

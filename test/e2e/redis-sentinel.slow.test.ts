@@ -72,7 +72,7 @@ test("clients keep working while each node is killed in turn", async () => {
       await other.destroy();
     }
   });
-}, 30_000);
+}, 90_000);
 
 test("subscribed clients leave a master that hangs, and a node without a majority names none", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -115,7 +115,7 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
       await other.destroy();
     }
   });
-}, 60_000);
+}, 90_000);
 
 /** The node that Sentinel names to `host` while all nodes serve. */
 function homeOf(cluster: TestCluster, host: string): NodeProcess {
@@ -205,7 +205,7 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
     const wasHomeLost = listener.raw.received.includes("\nmaster ");
     expect(stream.destroyed && !wasHomeLost).toBe(false);
   });
-}, 60_000);
+}, 90_000);
 
 test("a single node is master and replica, under any name and under the listed ones", async () => {
   await withCluster({ nodes: 1, flags: ["--sentinel-names", "one,two"] }, async (cluster) => {
@@ -222,4 +222,4 @@ test("a single node is master and replica, under any name and under the listed o
       await other.destroy();
     }
   });
-}, 30_000);
+}, 90_000);

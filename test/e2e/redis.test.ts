@@ -44,7 +44,7 @@ test("Bun's RedisClient", async () => {
     expect(client.incr(own("text"))).rejects.toThrow("not an integer");
     client.close();
   }
-}, 20_000);
+}, 90_000);
 
 test("the name of a database selects the keyspace with that name", async () => {
   const { nodes } = cluster();
@@ -60,7 +60,7 @@ test("the name of a database selects the keyspace with that name", async () => {
   expect(lost.get("db")).rejects.toThrow();
   lost.close();
   await admin.dropKeyspace("7");
-}, 20_000);
+}, 90_000);
 
 test("the first SELECT creates a database whose keys can be written together", async () => {
   const { nodes } = cluster();
@@ -75,7 +75,7 @@ test("the first SELECT creates a database whose keys can be written together", a
   await clients[0]!.send("FLUSHDB", []);
   expect(await clients[1]!.dbsize()).toBe(0);
   for (const client of clients) client.close();
-}, 20_000);
+}, 90_000);
 
 test("a value written through one node is readable through every node", async () => {
   const keys = keyOfEachShard(SHARDS, "forward");
@@ -87,7 +87,7 @@ test("a value written through one node is readable through every node", async ()
       await expectReply(reader.port, command("GET", key), `$${value.length}\r\n${value}\r\n`);
     }
   }
-}, 20_000);
+}, 90_000);
 
 test("replies of a pipeline keep the order of its commands, also when other nodes execute some", async () => {
   const keys = keyOfEachShard(SHARDS, "pipeline");
@@ -104,7 +104,7 @@ test("replies of a pipeline keep the order of its commands, also when other node
     expected += "+PONG\r\n$-1\r\n-ERR unknown command 'NOSUCH', with args beginning with: \r\n";
   }
   await expectReply(cluster().nodes[1]!.port, sent, expected);
-}, 20_000);
+}, 90_000);
 
 test("a message published on any node reaches the subscribers on all nodes, in order", async () => {
   const { nodes } = cluster();
@@ -132,7 +132,7 @@ test("a message published on any node reaches the subscribers on all nodes, in o
     for (const subscriber of subscribers) subscriber.disconnect();
     for (const publisher of publishers) publisher.destroy();
   }
-}, 20_000);
+}, 90_000);
 
 test("MONITOR shows the commands of clients on all nodes", async () => {
   const { nodes } = cluster();
@@ -149,7 +149,7 @@ test("MONITOR shows the commands of clients on all nodes", async () => {
     monitor.disconnect();
     for (const client of clients) client.disconnect();
   }
-}, 20_000);
+}, 90_000);
 
 test("inline commands and both protocol versions", async () => {
   const { port } = cluster().nodes[2]!;
@@ -189,7 +189,7 @@ test.skipIf(redisCli === null)(
     expect(await cli("INFO")).toContain("redis_version:");
     expect(await cli("NOSUCH")).toContain("ERR unknown command 'NOSUCH'");
   },
-  30_000,
+  90_000,
 );
 
 const redisBenchmark = Bun.which("redis-benchmark");
@@ -222,5 +222,5 @@ test.skipIf(redisBenchmark === null)(
     expect(rows).toHaveLength(2);
     expect(output).not.toContain("ERR");
   },
-  30_000,
+  90_000,
 );

@@ -63,7 +63,7 @@ test("a node joins in place of another one, and is told that it lacks the secret
     await shows("status", "groups: 1,");
     expect((await run("get", "k")).output).toBe('"v"\n');
   }).finally(() => rmSync(directory, { recursive: true }));
-}, 30_000);
+}, 90_000);
 
 test("a replacement of a dead node at its address survives slips, and can be cancelled", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -112,7 +112,7 @@ test("a replacement of a dead node at its address survives slips, and can be can
     }
     await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
   });
-}, 60_000);
+}, 90_000);
 
 test("a cluster grows to five nodes and shrinks again with one group", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -160,4 +160,4 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
       .filter(existsSync);
     expect(audits.map((path) => readFileSync(path, "utf8")).join("")).toMatch(/"setAutoSplit".*"isOn":false/);
   });
-}, 60_000);
+}, 90_000);

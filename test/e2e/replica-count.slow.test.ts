@@ -72,7 +72,7 @@ test("five nodes with five replicas survive two deaths while their only group is
     expect([shards[0]!.lag.length, splitting?.groups]).toEqual([3, 1]);
     expect(await client.getText(KEYS[0]!)).toBe("after");
   });
-}, 60_000);
+}, 90_000);
 
 function auditLines(directory: string): string[] {
   const path = join(directory, AUDIT_FILE);

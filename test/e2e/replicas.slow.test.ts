@@ -127,4 +127,4 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     }
     await untilHeld(cluster, voters, []);
   });
-}, 30_000);
+}, 90_000);

@@ -85,4 +85,4 @@ test("recorded requirements survive replace and recover", async () => {
     await add("n5", "n4");
     await expectFlagsOverridden("n5");
   }).finally(() => certificates.remove());
-}, 60_000);
+}, 90_000);

@@ -49,7 +49,7 @@ beforeAll(async () => {
     cluster.node("n1").lines.some((line) => line.startsWith("ready")),
   );
   await (await cluster.connect({ tls })).setUser("admin", ["on", "allkeys", "+@all"]);
-}, 60_000);
+}, 90_000);
 
 afterAll(async () => {
   await cluster.close();

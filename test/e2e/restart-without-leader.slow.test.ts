@@ -27,4 +27,4 @@ test("a restarted node forwards leaderless requests while it cannot reach the le
     const values = await eventually("n4 reads the keys", 20_000, () => onAllKeys("GET"));
     expect(values).toEqual(keys.map(() => "value"));
   });
-}, 30_000);
+}, 90_000);

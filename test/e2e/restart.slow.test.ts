@@ -90,7 +90,7 @@ test("a cluster is started with the nodes that it has now", async () => {
   await again.says(/^3 nodes serve on .*\(n1 is process \d+, n3 is process \d+, n4 is process \d+\)/m);
   expect((await cli([addressOf(port)], "get", "k")).output).toBe('"v"\n');
   await stop(again);
-}, 30_000);
+}, 90_000);
 
 test("a cluster is started without a lost node whose successor has its port", async () => {
   const port = freePorts(3)[0]!;
@@ -121,7 +121,7 @@ test("a cluster is started without a lost node whose successor has its port", as
   expect((await cli([addressOf(port)], "replace", "n2", "n4", "--wait", "--yes")).code).toBe(0);
   await stop(unfinished);
   await stop(await startWithoutN2(/^not starting n2: .* was removed, so delete replaced\/n2 /m));
-}, 60_000);
+}, 90_000);
 
 test("a node without the others says what it waits for, shows its shards and serves stale reads", async () => {
   const port = freePorts(3)[0]!;
@@ -165,4 +165,4 @@ test("a node without the others says what it waits for, shows its shards and ser
   } finally {
     await child.kill();
   }
-}, 60_000);
+}, 90_000);

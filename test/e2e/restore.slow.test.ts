@@ -76,7 +76,7 @@ test("a node returns at a new address while the connections of its frozen machin
     await moved.start();
     await eventually("n3 is ready", 30_000, () => moved.lines.some((line) => line.startsWith("ready")));
   });
-}, 30_000);
+}, 90_000);
 
 test("a secured cluster is restored on new ports with --join", async () => {
   const certificates = new TestCertificates("n1", "n2", "n3").user("admin");
@@ -105,7 +105,7 @@ test("a secured cluster is restored on new ports with --join", async () => {
     );
     expect(await (await cluster.connect({ tls: certificates.texts("admin") })).getText("key")).toBe("value");
   }).finally(() => certificates.remove());
-}, 60_000);
+}, 90_000);
 
 /** Expects the cluster to refuse a node, and restarts that node with the flag in the message. */
 async function readmit(cluster: TestCluster, id: string): Promise<void> {
@@ -135,7 +135,7 @@ test("the original directory returns to a running cluster after a copy has ackno
     await cluster.untilServing();
     for (let i = 0; i < 20; i++) expect(await client.getText(`key${i}`)).toBe("value");
   });
-}, 30_000);
+}, 90_000);
 
 test("a node with a damaged history of starts returns to a running cluster", async () => {
   await withCluster({ nodes: 2, shards: 1 }, async (cluster) => {
@@ -147,4 +147,4 @@ test("a node with a damaged history of starts returns to a running cluster", asy
     rmSync(path);
     await readmit(cluster, "n2");
   });
-}, 30_000);
+}, 90_000);

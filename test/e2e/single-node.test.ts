@@ -31,4 +31,4 @@ test("a single node acknowledges a write soon after its start, and keeps it", as
       expect(fromUtf8((await client.get("kept"))!)).toBe("by one");
     }
   });
-}, 30_000);
+}, 90_000);

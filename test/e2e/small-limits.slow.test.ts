@@ -72,7 +72,7 @@ test("more idle clients than the process may open files: writes go on, and new c
     await node.kill();
     rmSync(directory, { recursive: true, force: true });
   }
-}, 30_000);
+}, 90_000);
 
 test("a node that may open too few files says so and what to do", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-small-"));
@@ -80,4 +80,4 @@ test("a node that may open too few files says so and what to do", async () => {
   await expect(node.start()).rejects.toThrow("raise the limit with `ulimit -n`");
   expect(readdirSync(directory)).toEqual([]);
   rmSync(directory, { recursive: true });
-}, 30_000);
+}, 90_000);

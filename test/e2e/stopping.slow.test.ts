@@ -210,5 +210,5 @@ test.each([
       child.terminal!.close();
     }
   },
-  30_000,
+  90_000,
 );

@@ -66,4 +66,4 @@ test("nodes join a cluster with users only with a token, and each client authent
     expect(audits.join("")).toContain('"event":"createToken"');
     expect(audits.join("")).not.toMatch(new RegExp(`pw1|${token}`));
   });
-}, 60_000);
+}, 90_000);

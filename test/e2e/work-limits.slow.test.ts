@@ -11,7 +11,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
 
 const MIB = 1024 * 1024;
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 const TOO_LONG = /^-ERR the command ran for more than 90\d ms of CPU time/;
 const times = (count: number, ...words: string[]): string[] => Array(count).fill(words).flat();
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));

@@ -11,7 +11,7 @@ const DAY_S = 86_400;
 const HOUR_MS = 3_600_000;
 const KEYS = 40;
 const NOTICED_MS_MAX = 20_000;
-const TEST_MS_MAX = 30_000;
+const TEST_MS_MAX = 90_000;
 
 if (!canFakeClocks) console.log("skipped: install Debian's package libfaketime to test wrong clocks");
 

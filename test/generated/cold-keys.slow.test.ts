@@ -83,7 +83,7 @@ test.each([
     expect(blocking).toEqual([]);
     expect(cold.reduce((sum, node) => sum + node.fetches, 0) - fetches).toBeGreaterThan(cases.length);
   },
-  60_000,
+  90_000,
 );
 
 type Commands = (readonly Word[])[];

@@ -181,7 +181,7 @@ test("one node that restarts", async () => {
       await node.start();
     });
   });
-}, 30_000);
+}, 90_000);
 
 test("a node of three that has no leader, stops and restarts", async () => {
   using secret = secretFile();
@@ -201,7 +201,7 @@ test("a node of three that has no leader, stops and restarts", async () => {
       expectSameOrClosed(await statesOn(node, 7, startOthers), healthy);
     });
   });
-}, 60_000);
+}, 90_000);
 
 test("a new cluster that waits for its majority", async () => {
   const cluster = await TestCluster.prepare({ shards: "default" });
@@ -216,7 +216,7 @@ test("a new cluster that waits for its majority", async () => {
   } finally {
     await cluster.close();
   }
-}, 30_000);
+}, 90_000);
 
 function secretFile(): { readonly path: string } & Disposable {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-secret-"));

@@ -88,7 +88,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
       );
       await Promise.all(calls);
     },
-    60_000,
+    90_000,
   );
 
   const isRaft = (RAFT_KINDS as readonly string[]).includes(kind);

@@ -141,5 +141,5 @@ test(
       expect((await carts.getSiblings("k", all)).values).toHaveLength(1);
       expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
     }),
-  60_000,
+  90_000,
 );

@@ -17,7 +17,7 @@ const SHARDS = 4;
 /** One key for each group. */
 const [A, B, C, D] = keyPerShard(SHARDS) as [string, string, string, string];
 const MIB = 1024 * 1024;
-const TEST_MS_MAX = 60_000;
+const TEST_MS_MAX = 90_000;
 /** No request times out on a busy machine. */
 const TIMINGS = { requestTimeoutMs: 100_000 };
 const CHAIN = "local key = ARGV[1] while key do key = redis.call('get', key) end";

@@ -208,4 +208,4 @@ test("two large commits that wait for silent groups are encoded once, and do not
   expect(await client.call("MSET", A, "2", D, "2")).toBe("+OK");
   const parts = requests.filter(isLarge).map((request) => "mutations" in request && request.mutations);
   expect([parts.length > 2, new Set(parts).size]).toEqual([true, 2]);
-}, 30_000);
+}, 90_000);

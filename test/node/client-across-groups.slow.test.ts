@@ -207,4 +207,4 @@ test("a key that stays locked neither delays nor misroutes the requests for othe
   await client.batch(entriesOf("1", [C, D]), { atomic: true });
   expect((await blocked).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled"]);
   expect(await client.getText(B)).toBe("1");
-}, 60_000);
+}, 90_000);

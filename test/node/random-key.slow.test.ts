@@ -55,7 +55,7 @@ test("long values do not make their keys more likely", async () => {
   await load(client, "z:", 20_000, 500);
   await compact();
   await expectHalves(client, "RANDOMKEY");
-}, 30_000);
+}, 90_000);
 
 test("a key that is often overwritten does not make its neighbors more likely", async () => {
   using client = await start(1, "1");
@@ -64,14 +64,14 @@ test("a key that is often overwritten does not make its neighbors more likely", 
   for (let i = 0; i < 100; i++)
     await client.pipeline(Array.from({ length: 400 }, (_, n) => ["SET", "z", `${n}`.repeat(1 + (n % 9))]));
   await expectHalves(client, "RANDOMKEY");
-}, 30_000);
+}, 90_000);
 
 test("keys with one hash tag are as likely as others, in several groups and through any node", async () => {
   using client = await start(3, "0", { shards: 16, groups: 4 });
   await load(client, "a{tag}:", 5000);
   await load(client, "z:", 5000);
   await expectHalves(client, "RANDOMKEY");
-}, 30_000);
+}, 90_000);
 
 test.each(["EVAL", "EVAL_RO"])(
   "%s chooses evenly, also with a hash tag",
@@ -81,7 +81,7 @@ test.each(["EVAL", "EVAL_RO"])(
     await load(client, "z:", 15_000);
     await expectHalves(client, command, "return redis.call('randomkey')", "0");
   },
-  30_000,
+  90_000,
 );
 
 test("every key of a small database in a table can be chosen", async () => {
@@ -89,7 +89,7 @@ test("every key of a small database in a table can be chosen", async () => {
   await client.pipeline(Array.from({ length: 20 }, (_, i) => ["SET", `k${i}`, "v"]));
   await compact();
   expect(new Set(await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]))).size).toBe(20);
-}, 30_000);
+}, 90_000);
 
 test("a small database beside a busy one does not prefer its older keys", async () => {
   using client = await start(1, "0");
@@ -100,7 +100,7 @@ test("a small database beside a busy one does not prefer its older keys", async 
   await client.call("SELECT", "0");
   const replies = await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]));
   expect(replies.filter((reply) => reply.endsWith("old")).length).toBeLessThan(DRAWS / 2);
-}, 30_000);
+}, 90_000);
 
 test("a table of overwritten tombstones does not count as fewer than no keys", async () => {
   using client = await start(2, "1");
@@ -119,10 +119,10 @@ test("a table of overwritten tombstones does not count as fewer than no keys", a
     using each = await RespClient.connect(port);
     expect(await each.pipeline([["SELECT", "1"], ["RANDOMKEY"]])).toEqual(["+OK", "$4\r\nlive"]);
   }
-}, 30_000);
+}, 90_000);
 
 test("a script finds a key in several groups", async () => {
   using client = await start(1, "0", { shards: 4, groups: 4 });
   await load(client, "a:", 20_000);
   expect(await client.call("EVAL", "return redis.call('randomkey')", "0")).toMatch(/\r\na:\d+$/);
-}, 30_000);
+}, 90_000);

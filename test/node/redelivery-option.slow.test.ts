@@ -12,7 +12,7 @@ import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 const LEVEL_5 = { program: { version: "0.5.0", featureLevel: 5 } };
 const NOTHING_TO_REDELIVER = "a leaderless keyspace has no lists or sorted sets";

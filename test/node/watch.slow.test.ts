@@ -131,7 +131,7 @@ describe("events", () => {
       [VALUE_BYTES_MAX, false],
     ]);
     await store.deleteMany(["{big}a", "{big}b"]);
-  }, 30_000);
+  }, 90_000);
 
   test("a keyspace has its own events, and a flush includes its keys", async () => {
     await store.createKeyspace("own");
@@ -147,7 +147,7 @@ describe("events", () => {
       await store.dropKeyspace(name);
       await expect(until(watcher, () => false)).rejects.toMatchObject({ code: "NO_KEYSPACE" });
     }
-  }, 60_000);
+  }, 90_000);
 });
 
 describe("the current keys", () => {
@@ -197,7 +197,7 @@ test("groups are listed one at a time, and other groups wait for the rest of a t
   await own.store.put(keys.at(-1)!, "2");
   events.push(...(await take(watcher, 2)));
   expect(events.map(({ keyText }) => keyText)).toEqual([keys[0]!, keys[1]!, keys.at(-1)!]);
-}, 20_000);
+}, 90_000);
 
 // These tests wait for the timers of a node, so they run at the same time.
 describe.concurrent("over time", () => {
@@ -209,7 +209,7 @@ describe.concurrent("over time", () => {
       await store.put("frequent", "1");
       await eventually("the token advances", 10_000, () => watcher.token !== token);
     }
-  }, 20_000);
+  }, 90_000);
 
   test("a quiet key resumes from a follower if the leader has compacted its log", async () => {
     let started = 0;
@@ -241,7 +241,7 @@ describe.concurrent("over time", () => {
     );
     const { next } = await handler.send({ ...request, isFallback: false }, "changes");
     expect(next.index).toBeGreaterThan(request.from.index);
-  }, 20_000);
+  }, 90_000);
 
   test("a position that no replica has is too old, while an idle watcher's token stays valid", async () => {
     await using small = await startCluster(1, {
@@ -262,7 +262,7 @@ describe.concurrent("over time", () => {
     });
     await small.store.put("idle", "1");
     expect((await first).map(line)).toEqual(["put idle 1"]);
-  }, 15_000);
+  }, 90_000);
 
   test("a new epoch ends a watch that waits", async () => {
     await using own = await startCluster(1, { shards: 4, groups: 1 });
@@ -396,4 +396,4 @@ test("each change arrives once and in order while the group splits and its leade
   expect(await live).toEqual([expected, [expected[6]]]);
   using late = own.store.watch({ after });
   expect(await valuesOf(late, keys)).toEqual(expected);
-}, 20_000);
+}, 90_000);

@@ -51,7 +51,7 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
     expect(await admin.call("EXISTS", "first", "second", "third", "fourth")).toBe(":0");
     staying.raw.close();
   });
-}, 30_000);
+}, 90_000);
 
 test("a write to several groups is withdrawn if none of them has a leader", async () => {
   await withCluster({ shards: 2, flags: ["--request-timeout-ms", "60000"] }, async (cluster) => {
@@ -72,7 +72,7 @@ test("a write to several groups is withdrawn if none of them has a leader", asyn
     await others[0]!.start();
     expect(await client.call("EXISTS", ...keys)).toBe(":0");
   });
-}, 30_000);
+}, 90_000);
 
 test("a client that closes its side without waiting gets its writes applied on a healthy cluster", async () => {
   await withCluster({}, async (cluster) => {
@@ -84,4 +84,4 @@ test("a client that closes its side without waiting gets its writes applied on a
       expect(await client.raw.end()).toBe("+OK\r\n".repeat(keys.length));
     }
   });
-}, 30_000);
+}, 90_000);

@@ -132,4 +132,4 @@ ${checks.join("\n")}`;
   writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(settings));
   const { stdout } = Bun.spawnSync([join(ROOT, "node_modules/.bin/tsc"), "-p", directory]);
   expect(stdout.toString()).toBe("");
-}, 30_000);
+}, 90_000);

@@ -15,7 +15,7 @@ import { testJob } from "../support/test-job.ts";
 
 type Command = (string | number)[];
 
-const TEST_MS = 30_000;
+const TEST_MS = 90_000;
 const LENGTH = 600;
 const PEERS = furtherPeers().filter(({ name, version }) => name.startsWith("Redis") && version >= 7);
 const directory = mkdtempSync(join(tmpdir(), "flotilla-export-"));

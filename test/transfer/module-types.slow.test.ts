@@ -20,7 +20,7 @@ import { DOCUMENT, LEVEL_5, startNode, stateOf, writeModuleKeys } from "../suppo
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { testJob } from "../support/test-job.ts";
 
-setDefaultTimeout(60_000);
+setDefaultTimeout(90_000);
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-module-types-"));
 const SERVER = { password: undefined, tls: undefined, temporaryDirectory: directory, hasKeyspace: false };

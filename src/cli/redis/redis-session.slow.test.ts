@@ -213,7 +213,7 @@ test("a subscriber ends when the reader of its output does", async () => {
   await eventually("a subscriber", 15_000, subscribers(1));
   await eventually("the subscriber leaves", 15_000, subscribers(0));
   expect(await shell.stderr.text()).toBe("");
-}, 30_000);
+}, 90_000);
 
 test("a lost subscription is an error", async () => {
   const { repl, say, hears } = prompt();

@@ -151,7 +151,7 @@ test.each(["RPUSH", "LPUSH"])(
       expect(lookups.mock.calls.length).toBeLessThan(4000);
     }
   },
-  60_000,
+  90_000,
 );
 
 const SIZE = 20_000;

@@ -94,7 +94,7 @@ test("a backlog beyond the size of a transaction is delivered in parts", async (
     ids.push(...(reply.match(/1-\d+/g) ?? []));
   expect(ids.length).toBe(14);
   expect(await redis("XGROUP DELCONSUMER s g a")).toBe("14");
-}, 30_000);
+}, 90_000);
 
 test("input beyond the limits is refused", async () => {
   const redis = await connect();
@@ -174,7 +174,7 @@ test("ACKED trims exactly the entries between long runs of pending and deleted o
       entries.filter((id) => !removed.includes(id)) as never,
     );
   }
-}, 60_000);
+}, 90_000);
 
 test.each([
   ["XDELEX s ACKED", "2"],

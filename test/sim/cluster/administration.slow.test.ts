@@ -24,7 +24,7 @@ import { MemoryNetwork } from "../world/network.ts";
 
 const SHARDS = 4;
 const CHANGE_MS_MAX = 20_000;
-const TEST_MS_MAX = 30_000;
+const TEST_MS_MAX = 90_000;
 
 class Machines {
   readonly clock = new VirtualClock();

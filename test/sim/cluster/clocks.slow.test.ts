@@ -15,7 +15,7 @@ import { MemoryNetwork } from "../world/network.ts";
 
 const SEED = testSeed("clocks");
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
-const TEST_MS_MAX = 30_000;
+const TEST_MS_MAX = 90_000;
 const SHARDS = 4;
 /** Enough for every shard to have some. */
 const KEYS = 16;

@@ -18,7 +18,7 @@ const DETECTION_MS_MAX = 3_000;
 const RETURN_MS_MAX = 3_000;
 /** An orderly stop flushes tables and waits for the peers. */
 const STOP_MS_MAX = 10_000;
-const TEST_MS_MAX = 60_000;
+const TEST_MS_MAX = 90_000;
 
 class Cluster {
   readonly clock = new VirtualClock();

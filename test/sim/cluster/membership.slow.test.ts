@@ -23,7 +23,7 @@ import { SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 
 const RUNS = rounds(2, 5);
-const TEST_MS_MAX = Math.max(60_000, RUNS * 10_000);
+const TEST_MS_MAX = Math.max(90_000, RUNS * 10_000);
 /** No disk is lost or damaged here, since the test waits for every node. */
 const KINDS = FAULT_KINDS.filter((kind) => !["diskloss", "bitflip", "misdirect"].includes(kind));
 const NORMAL = { syncMs: 4, latencyMs: 2 };

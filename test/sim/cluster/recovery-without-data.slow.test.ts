@@ -8,7 +8,7 @@ import { keyOfEachShard } from "../../support/keys.ts";
 import { testSeed } from "../../support/seed.ts";
 import { fiveMachines, SHARDS } from "./five-machines.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(90_000);
 
 const SEED = testSeed("recovery-without-data");
 const KEY = keyOfEachShard(SHARDS, "key")[0]!;

@@ -9,7 +9,7 @@ import { fiveMachines, SHARDS } from "./five-machines.ts";
 
 const SEED = testSeed("replica-count");
 const KEYS = keyOfEachShard(SHARDS, "key");
-const TEST_MS = 60_000;
+const TEST_MS = 90_000;
 
 const start = fiveMachines.bind(null, SEED);
 

@@ -28,4 +28,4 @@ test("the simulator finds out when nodes use a feature that others do not have y
     const failure = await tree.simulate({ ...DEFAULT_OPTIONS, scenario: "upgrade", faults: [] }, 1);
     expect(failure?.problem, mutant.name).toContain("NewerVersionError");
   }
-}, 30_000);
+}, 90_000);

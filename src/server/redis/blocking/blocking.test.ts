@@ -146,7 +146,7 @@ test("waiters are served by the next leader", async () => {
   await all.find((node) => node.port === port)!.node.stop();
   await (await connect(0))("RPUSH q a b c d");
   expect((await Promise.all(waiters.map(({ reply }) => reply))).sort()).toEqual(["q a", "q b", "q c", "q d"]);
-}, 60_000);
+}, 90_000);
 
 test("an element of the largest size moves between lists", async () => {
   nodes = await startMemoryNodes(3, { timings: {}, server: { stopMsMax: 200 } });

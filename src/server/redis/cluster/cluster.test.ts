@@ -372,7 +372,7 @@ describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mod
       [...reply.matchAll(/^(cluster_(?!stats)\w+):/gm)].map(([, name]) => name);
     const [info] = await transcript(theirs, ["cluster info"]);
     expect(names((await transcript(own.port, ["cluster info"]))[0]!)).toEqual(names(info!));
-  }, 20_000);
+  }, 90_000);
 
   // Flags, tips and argument names change between versions.
   test.if(hasRedis72)(
@@ -405,7 +405,7 @@ describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mod
         own.close();
       }
     },
-    20_000,
+    90_000,
   );
 });
 

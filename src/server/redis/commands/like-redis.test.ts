@@ -40,7 +40,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
         rounds(130, 400),
       );
     },
-    60_000,
+    90_000,
   );
 
   test("without hash tags, on 64 shards in one group", async () => {

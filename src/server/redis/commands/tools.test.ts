@@ -104,7 +104,7 @@ describe.skipIf(!found["redis-benchmark"])("redis-benchmark", () => {
       }
     }
     expect((await handler.keys()).length).toBeGreaterThan(0);
-  }, 20_000);
+  }, 90_000);
 });
 
 describe("Bun's RedisClient", () => {

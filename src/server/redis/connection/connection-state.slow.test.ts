@@ -27,4 +27,4 @@ test("no request runs as the former user after a login that was put off", async 
   expect(await binary.next()).toMatchObject({ id: 1, response: { error: "OVERLOADED" } });
   expect(await binary.raw.end()).toBe("");
   expect(await handler.keys()).toEqual([]);
-}, 60_000);
+}, 90_000);

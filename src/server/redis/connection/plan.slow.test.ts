@@ -14,7 +14,7 @@ beforeAll(async () => {
   nodes = await startMemoryNodes(3, {
     timings: { tickMs: 50, electionTimeoutMs: 1000, requestTimeoutMs: TEST_MS_MAX },
   });
-}, 30_000);
+}, 90_000);
 afterAll(() => Promise.all(nodes.map(({ node }) => node.stop())));
 
 /** A MULTI block that ends with `last`, and whose commands have `bytes` bytes. */

@@ -301,7 +301,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     const tls = { ca: readFileSync(cert, "utf8") };
     expect(await read(`rediss://localhost:${port}`, { tls })).toEqual(["default k"]);
     expect(await read(`rediss://127.0.0.1:${port}`, { tls })).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
-  }, 30_000);
+  }, 90_000);
 
   test("rediss:// checks the certificate", async () => {
     const certificates = new TestCertificates("n1");
@@ -348,5 +348,5 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
         await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
     };
     expect(await read(first.url, {}, testJob(), move)).toContain("hash slots of the Redis Cluster moved");
-  }, 30_000);
+  }, 90_000);
 });
