@@ -104,6 +104,7 @@ export async function buildComponents(
     if (membership.knowsUsers && services.inherit(requiredIn(membership.metadata.requirements))) {
       identityFile.saveLastStart(services.lastStart);
     }
+    services.access.joinTokens.learn(membership.metadata.tokens);
     const haveUsersChanged = services.access.learn(membership.metadata.users, membership.knowsUsers);
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });

@@ -177,7 +177,6 @@ export class Services {
       expectsUsers: config.joinToken !== undefined,
       ownHosts: [config.host, parseAddress(addressOf(config))?.host ?? config.host],
       nameOf,
-      tokens: () => this.components?.membership.metadata.tokens ?? [],
     });
     this.server = createServer({
       features: featuresAt(() => this.components?.membership.metadata.featureLevel.level ?? 1),

@@ -2,8 +2,16 @@
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { nodeId } from "../../protocol/ids.ts";
+import { joinCluster } from "../../src/cluster/membership/joining.ts";
+import { bunTransport } from "../../src/env/bun-transport.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { systemRandom } from "../../src/env/system-random.ts";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/free-port.ts";
+import { MemoryLog } from "../support/server/memory-log.ts";
 
 /** What a node that joins `cluster` with this token says when it is refused; empty if it serves. */
 async function attemptToJoin(
@@ -65,5 +73,33 @@ test("nodes join a cluster with users only with a token, and each client authent
     expect(audits.join("")).toContain('"event":"changeUser"');
     expect(audits.join("")).toContain('"event":"createToken"');
     expect(audits.join("")).not.toMatch(new RegExp(`pw1|${token}`));
+  });
+}, 90_000);
+
+test("a node that missed the reply to its join repeats it with the used token, which admits no other node", async () => {
+  await withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+    const secretFile = join(cluster.node("n1").dataDirectory, "..", "secret");
+    writeFileSync(secretFile, "5eed".repeat(16));
+    await cluster.node("n1").kill("SIGTERM");
+    await cluster.withFlags("n1", "--cluster-secret-file", secretFile).start();
+    const client = await cluster.connect();
+    await client.setUser("admin", ["on", ">pw1", "+@all"]);
+    const credentials = { token: await client.createToken(), hasProof: true };
+    const env = {
+      clock: systemClock(),
+      random: systemRandom(),
+      transport: bunTransport(),
+      log: new MemoryLog(),
+    };
+    const joinAs = (id: string, port: number) => {
+      const node = { node: nodeId(id), incarnation: id.slice(1).repeat(16), address: `127.0.0.1:${port}` };
+      const request = { ...node, labels: {}, program: THIS_PROGRAM };
+      return joinCluster(env, [cluster.node("n1").address], request, () => false, credentials);
+    };
+    const [first, second] = freePorts(2);
+    const { nodes } = (await joinAs("n2", first!))!;
+    expect(nodes.map(({ id }) => id)).toEqual([nodeId("n1"), nodeId("n2")]);
+    expect((await joinAs("n2", first!))!.nodes).toEqual(nodes);
+    await expect(joinAs("n3", second!)).rejects.toThrow("the token was used already");
   });
 }, 90_000);

@@ -27,7 +27,6 @@ function start({ requiresAuth = false, rules = [] as readonly (readonly [string,
     requiresAuth,
     ownHosts: ["10.0.0.1"],
     nameOf: () => "",
-    tokens: () => [{ hash: sha256("token"), expiresAtMs: 1_000 }],
     passwords: new PasswordChecks(hashing),
   });
   const users = rules.reduce<ReturnType<typeof afterChange>>(
@@ -35,6 +34,7 @@ function start({ requiresAuth = false, rules = [] as readonly (readonly [string,
     [],
   );
   access.learn(users, true);
+  access.joinTokens.learn([{ hash: sha256("token"), expiresAtMs: 1_000 }]);
   const logIn = async (user: string, password: string, host = "10.0.0.9") =>
     (await access.authenticate(`${host}:5000`, user, utf8(password))).kind;
   return { access, events, log, logIn, time };

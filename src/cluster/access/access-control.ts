@@ -23,8 +23,9 @@ import {
 import { type NamedCommand, Permissions } from "../../security/permissions.ts";
 import { OPERATIONS, refusalOf } from "../../security/request-rules.ts";
 import { DEFAULT_USER_NAME, newUser, type User, withRule } from "../../security/user.ts";
-import { type JoinToken, userNamed } from "../../security/user-facts.ts";
+import { userNamed } from "../../security/user-facts.ts";
 import { FailedLogins } from "./failed-logins.ts";
+import { JoinTokens } from "./join-tokens.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { RiskyUsers } from "./risky-users.ts";
 
@@ -45,7 +46,6 @@ export interface AccessControlDependencies {
    */
   readonly ownHosts: readonly string[];
   readonly nameOf: (keyspace: KeyspaceId) => string;
-  readonly tokens: () => readonly JoinToken[];
   readonly audit: Audit;
   readonly passwords?: PasswordChecks;
 }
@@ -92,6 +92,7 @@ export class AccessControl implements Access {
   readonly #known: readonly NamedCommand[];
   readonly passwords: PasswordChecks;
   readonly riskyUsers: RiskyUsers;
+  readonly joinTokens: JoinTokens;
   readonly #failedLogins: FailedLogins;
   /** The permissions by user name, computed on first use. */
   readonly #permissions = new Map<string, Permissions>();
@@ -108,6 +109,7 @@ export class AccessControl implements Access {
     this.#known = [...deps.commands, ...OPERATIONS];
     this.passwords = deps.passwords ?? new PasswordChecks();
     this.riskyUsers = new RiskyUsers(deps.log);
+    this.joinTokens = new JoinTokens(deps.clock);
     this.#failedLogins = new FailedLogins(deps.clock);
     this.#requiresAuth = deps.requiresAuth;
     this.isOpen = !deps.requiresAuth && deps.expectsUsers !== true;
@@ -196,11 +198,11 @@ export class AccessControl implements Access {
     const password = new Uint8Array(borrowed);
     const isJoining = name === JOINING_USER;
     const isRight = await this.#failedLogins.attempt(hostOf(remote), name, async () =>
-      isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
+      isJoining ? this.joinTokens.accepts(password) : await this.#isPassword(name, password),
     );
     if (isRight === undefined) return { kind: "busy" };
-    // A join token works only once. Put its hash into the user name, so that the join request that follows
-    // knows which token to invalidate.
+    // A join token admits only one node. Put its hash into the user name, so that the join request that
+    // follows knows which token to invalidate.
     if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
     return { kind: "wrong" };
   }
@@ -328,12 +330,6 @@ export class AccessControl implements Access {
     // value, because an unchanged user can arrive as a new object.
     const now = userNamed(this.#users, name);
     return now?.isOn === true && now.passwords.join() === user?.passwords.join();
-  }
-
-  #isToken(password: Uint8Array): boolean {
-    const hash = sha256(password);
-    const nowMs = this.#deps.clock.wallMs();
-    return this.#deps.tokens().some((token) => token.hash === hash && token.expiresAtMs > nowMs);
   }
 }
 
