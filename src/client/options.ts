@@ -30,7 +30,7 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number;
   /**
    * When a node has been silent for this long, requests that are safe to repeat are sent to another node. A
-   * leaderless write moves at most twice. Default 300 ms.
+   * request that needs no leader moves at most twice. Default 300 ms.
    */
   readonly quietMs?: number;
   /**

@@ -100,8 +100,9 @@ const REDIRECTS_BEFORE_FORWARDING = 8;
  */
 const BACKLOG_REQUESTS = 512;
 /**
- * How often a leaderless write is moved away from a silent node. Each attempt gives all replicas work, so
- * unlimited attempts would keep busy nodes silent. One move is too few if two nodes pause together.
+ * How often a request that needs no leader is moved away from a silent node. The request itself may be what
+ * keeps each node busy, and then unlimited attempts would never get an answer. One move is too few if two
+ * nodes pause together.
  */
 const SILENT_ATTEMPTS_MAX = 2;
 /** Failures cause a fetch of the topology, but no more often than this. */
@@ -356,7 +357,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
-    if (mayHaveHappened && pending.isLeaderless && pending.silentAttempts >= SILENT_ATTEMPTS_MAX) return;
+    const needsLeader = pending.slot >= 0 && !isForAnyReplica(pending);
+    if (isSent && !needsLeader && pending.silentAttempts >= SILENT_ATTEMPTS_MAX) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { type Behaviour, errorResponse } from "../../test/support/client/fake-cluster.ts";
 import { connected, failureOf, kinds } from "../../test/support/client/test-client.ts";
+import type { Client } from "./cluster-client.ts";
 
 const WRITTEN: Behaviour = { kind: "boolean", value: true };
 
@@ -36,4 +37,14 @@ test("a leaderless write waits for the third silent node, because the cluster ma
   const { world, write, attempts } = await writeThrough(["ignore", "ignore", "ignore"]);
   expect(await failureOf(world, write)).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
   expect(attempts()).toBe(3);
+});
+
+test.each([
+  ["listKeyspaces", (client: Client) => client.listKeyspaces()],
+  ["get", (client: Client) => client.get("a", { consistency: "stale" })],
+] as const)("a %s for any node is answered, although it makes each node silent", async (kind, send) => {
+  const { world, cluster, client } = await connected(3, 1);
+  for (const node of cluster.nodes) node.costsMs.set(kind, 500);
+  await world.until<unknown>(send(client));
+  expect(cluster.nodes.flatMap((node) => kinds(node, kind))).toHaveLength(3);
 });

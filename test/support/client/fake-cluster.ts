@@ -224,6 +224,9 @@ export class FakeNode {
   readonly received: ClientRequest[] = [];
   /** How many times bytes were received. Requests that were sent together count once. */
   chunks = 0;
+  /** For how long a request of each kind blocks the node. */
+  readonly costsMs = new Map<ClientRequest["kind"], number>();
+  #blockedUntilMs = 0;
   readonly #cluster: FakeCluster;
   readonly #connections = new Set<Connection>();
   #behave: (request: ClientRequest) => Behaviour = () => "serve";
@@ -323,7 +326,11 @@ export class FakeNode {
     const response = behaviour === "serve" ? this.#serve(request) : behaviour;
     const writer = new ByteWriter();
     encodeResponse(writer, response, requestId);
-    connection.send(writer.view());
+    const { world } = this.#cluster;
+    const nowMs = world.clock.nowMs();
+    this.#blockedUntilMs = Math.max(nowMs, this.#blockedUntilMs) + (this.costsMs.get(request.kind) ?? 0);
+    if (this.#blockedUntilMs === nowMs) connection.send(writer.view());
+    else world.after(this.#blockedUntilMs - nowMs, () => connection.send(writer.view()));
     return true;
   }
 
