@@ -71,7 +71,7 @@ export function runCluster(argv: readonly string[], requests: StopRequests): () 
   void requests.first.then(stop);
   if (options.stopWithStdin) requests.followStandardInput();
   for (const node of prepareNodes()) nodes.push(startNode(node));
-  setTimeout(explainLateStart, START_NOTICE_MS);
+  setTimeout(explainLateStart, START_NOTICE_MS, []);
   return () => {
     for (const node of nodes) node.process.kill("SIGKILL");
   };
@@ -186,13 +186,17 @@ function addressesOf(all: readonly RunningNode[]): string {
   return all.length === 1 ? all[0]!.address : `${all[0]!.address}-${first.port + all.length - 1}`;
 }
 
-function explainLateStart(): void {
+/** Reports each change in what the start waits for. `reported` has the lines of the previous call. */
+function explainLateStart(reported: readonly string[]): void {
   if (announced || stopping) return;
   const alive = nodes.filter((node) => !node.ended);
   const starting = alive.filter((node) => !node.serves).map((node) => node.id);
   const leaderless = alive.filter((node) => node.serves && !node.ready).map((node) => node.id);
-  if (starting.length > 0) complain(`still starting: ${starting.join(", ")}`);
-  if (leaderless.length > 0) complain(`still waiting for leaders of all shards: ${leaderless.join(", ")}`);
+  const lines: string[] = [];
+  if (starting.length > 0) lines.push(`still starting: ${starting.join(", ")}`);
+  if (leaderless.length > 0) lines.push(`still waiting for leaders of all shards: ${leaderless.join(", ")}`);
+  for (const line of lines) if (!reported.includes(line)) complain(line);
+  setTimeout(explainLateStart, START_NOTICE_MS, lines);
 }
 
 function onEnd(node: RunningNode): void {

@@ -282,6 +282,14 @@ describe("bun run cluster", () => {
 
     using _ = hold(port);
     const cluster = startAt(port);
+    // The runner also explains what it waits for after a slow start.
+    const n2 = await eventually("n2 runs", WAIT_MS, () =>
+      childrenOf(cluster.process.pid).find((pid) =>
+        readFileSync(`/proc/${pid}/cmdline`).includes("--id\0n2"),
+      ),
+    );
+    process.kill(n2, "SIGSTOP");
+    await cluster.says(/^still /m).finally(() => process.kill(n2, "SIGCONT"));
     await cluster.says(/^n1 could not start; fix the problem, then run: bun run node --id n1 /m);
     await cluster.says(/^only n2 of 2 nodes left, which is not a majority/m);
     await cluster.says(/^still waiting for leaders of all shards: n2$/m);
