@@ -18,11 +18,10 @@ import { PROGRAMS } from "../test/support/programs.ts";
 import { compile } from "./bundle.ts";
 import { isSlow, type Part, partsOf } from "./tests/parts.ts";
 import { type Outcome, runPart } from "./tests/run-part.ts";
+import { schedule, THIS_MACHINE } from "./tests/schedule.ts";
 import { readUsualSeconds, timingTable, writeUsualSeconds } from "./tests/timings.ts";
 
 const ROOT = join(import.meta.dir, "..");
-/** Tests of real clusters wait for half of their time, so it takes two processes to keep a core busy. */
-const PROCESSES = 2 * navigator.hardwareConcurrency;
 const SLOWEST_SHOWN = 10;
 /** The duration to assume for a new part when its time limit is set. */
 const NEW_PART_SECONDS = 150;
@@ -93,20 +92,15 @@ async function runParts(parts: readonly Part[]): Promise<Outcome[]> {
     npm_config_user_agent: `bun/${Bun.version}`,
   };
   const outcomes: Outcome[] = [];
-  const queue = parts.values();
-  const work = async (): Promise<void> => {
-    for (const part of queue) {
-      const msMax = (120 + 4 * (part.usualSeconds ?? NEW_PART_SECONDS)) * 1000;
-      const outcome = await runPart(part, { root: ROOT, results, environment, msMax });
-      const hasFailed = outcome.report.failed > 0;
-      if (hasFailed) console.log(readFileSync(outcome.log, "utf8"));
-      const progress = `${outcomes.push(outcome)}/${parts.length}`;
-      console.log(
-        `${hasFailed ? "FAIL" : "ok  "} ${progress} ${part.name} (${outcome.seconds.toFixed(1)} s)`,
-      );
-    }
+  const run = async (part: Part): Promise<void> => {
+    const msMax = (120 + 4 * (part.usualSeconds ?? NEW_PART_SECONDS)) * 1000;
+    const outcome = await runPart(part, { root: ROOT, results, environment, msMax });
+    const hasFailed = outcome.report.failed > 0;
+    if (hasFailed) console.log(readFileSync(outcome.log, "utf8"));
+    const progress = `${outcomes.push(outcome)}/${parts.length}`;
+    console.log(`${hasFailed ? "FAIL" : "ok  "} ${progress} ${part.name} (${outcome.seconds.toFixed(1)} s)`);
   };
-  await Promise.all(Array.from({ length: PROCESSES }, work));
+  await schedule(parts, run, THIS_MACHINE);
   rmSync(programs, { recursive: true });
   return outcomes;
 }
