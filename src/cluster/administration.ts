@@ -51,7 +51,13 @@ import { decideReplicaCount } from "./placement/replica-count-request.ts";
 import { decideAutoSplit } from "./placement/split-request.ts";
 import type { Restores } from "./restores.ts";
 import { explainJoin } from "./status/join-explanation.ts";
-import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
+import {
+  faultOf,
+  groupsOf,
+  type ReplicaChange,
+  type SystemCommand,
+  USED_TOKEN,
+} from "./system/cluster-metadata.ts";
 import {
   type Proposal,
   type SystemRequest,
@@ -231,6 +237,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {
       answerLocally: (request) => {
+        if (hasUsedToken(membership, request)) return undefined;
         const admission = membership.admission(request);
         const isFinal = "error" in admission && FINAL_REFUSALS.has(admission.error);
         return isFinal ? errorResponse(admission.error, admission.message) : undefined;
@@ -275,6 +282,7 @@ function join(
   };
   const known = answer();
   if (known !== undefined) return known;
+  if (hasUsedToken(membership, request)) return errorResponse("DENIED", USED_TOKEN);
   if (parseAddress(request.address) === undefined) {
     return errorResponse(
       "BAD_REQUEST",
@@ -285,13 +293,17 @@ function join(
   if ("error" in admission) return errorResponse(admission.error, admission.message);
   const token = tokenOf(request);
   const command: SystemCommand = token === undefined ? admission : { ...admission, token };
-  const faultOfToken = faultOf(membership.metadata, command);
-  if (faultOfToken !== undefined) return errorResponse("DENIED", faultOfToken);
   const fault = (): ErrorResponse | undefined => {
     const found = membership.admission(request);
     return "error" in found ? errorResponse(found.error, found.message) : undefined;
   };
   return { kind: "proposal", command, answer, fault };
+}
+
+/** A used token only repeats its join. It must not move a member, or learn the incarnation of one. */
+function hasUsedToken({ metadata }: Membership, request: Join): boolean {
+  const token = tokenOf(request);
+  return token !== undefined && !metadata.tokens.some(({ hash }) => hash === token);
 }
 
 function dryRun(membership: Membership, placement: Placement): ClientResponse {

@@ -101,5 +101,8 @@ test("a node that missed the reply to its join repeats it with the used token, w
     expect(nodes.map(({ id }) => id)).toEqual([nodeId("n1"), nodeId("n2")]);
     expect((await joinAs("n2", first!))!.nodes).toEqual(nodes);
     await expect(joinAs("n3", second!)).rejects.toThrow("the token was used already");
+    // Nor does it change the address of a member, or reveal its incarnation.
+    await expect(joinAs("n2", second!)).rejects.toThrow("the token was used already");
+    await expect(joinAs("n1", second!)).rejects.toThrow("the token was used already");
   });
 }, 90_000);

@@ -311,12 +311,14 @@ function faultOfBootstrap(
   return undefined;
 }
 
+export const USED_TOKEN = "the token was used already; create another one";
+
 function faultOfAdmission(
   { nodes, incarnations, tokens }: ClusterMetadata,
   { node, incarnation, address, labels, token, replaces }: Extract<SystemCommand, { kind: "admit" }>,
 ): string | undefined {
   const isUsed = incarnations[node] !== incarnation && !tokens.some(({ hash }) => hash === token);
-  if (token !== undefined && isUsed) return "the token was used already; create another one";
+  if (token !== undefined && isUsed) return USED_TOKEN;
   const known = nodes[node];
   if (known?.state === "removed") {
     return `${node} was removed from the cluster, and its name can't be used again; choose another name`;
