@@ -30,7 +30,8 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number;
   /**
    * When a node has been silent for this long, requests that are safe to repeat are sent to another node. A
-   * request that needs no leader moves at most twice. Default 300 ms.
+   * leaderless write moves at most twice. A request that needs no leader stops moving when a node that it
+   * has left responds again. Default 300 ms.
    */
   readonly quietMs?: number;
   /**

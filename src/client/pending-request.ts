@@ -93,8 +93,8 @@ export class PendingRequest implements Deadlined {
   refusedBy: string | undefined = undefined;
   /** How many attempts reached their node after their limit. */
   lateAttempts = 0;
-  /** How many attempts were sent, and then abandoned because their node was silent. */
-  silentAttempts = 0;
+  /** The address of each attempt that was sent, and then abandoned because its node was silent. */
+  silentNodes: string[] | undefined;
   /** An earlier attempt may have been executed. */
   mayHaveHappened = false;
   /** The timer of the next attempt. */

@@ -100,9 +100,8 @@ const REDIRECTS_BEFORE_FORWARDING = 8;
  */
 const BACKLOG_REQUESTS = 512;
 /**
- * How often a request that needs no leader is moved away from a silent node. The request itself may be what
- * keeps each node busy, and then unlimited attempts would never get an answer. One move is too few if two
- * nodes pause together.
+ * How often a leaderless write is moved away from a silent node. Each attempt gives all replicas work, so
+ * unlimited attempts would keep busy nodes silent. One move is too few if two nodes pause together.
  */
 const SILENT_ATTEMPTS_MAX = 2;
 /** Failures cause a fetch of the topology, but no more often than this. */
@@ -357,8 +356,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (isSent && pending.request.kind === "changeUser") return;
     const mayHaveHappened = pending.isChange && isSent;
     if (mayHaveHappened && pending.session === undefined && !pending.canRepeat) return;
+    const { silentNodes = [] } = pending;
+    if (mayHaveHappened && pending.isLeaderless && silentNodes.length >= SILENT_ATTEMPTS_MAX) return;
+    // A node that the request has left was only busy, perhaps with this request. Then it would silence each
+    // node in turn, and never get an answer.
     const needsLeader = pending.slot >= 0 && !isForAnyReplica(pending);
-    if (isSent && !needsLeader && pending.silentAttempts >= SILENT_ATTEMPTS_MAX) return;
+    if (isSent && !needsLeader && silentNodes.some(this.#isUsable)) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.
@@ -367,7 +370,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_REQUESTS;
     if (isSent && hasBacklog && !isForAnyReplica(pending) && this.#lacksLeader(pending)) return;
     if (mayHaveHappened) this.#doubt(pending);
-    if (isSent) pending.silentAttempts++;
+    if (isSent) pending.silentNodes = [...silentNodes, address];
     pending.problemCode = "TIMEOUT";
     pending.problem = `${address} is silent`;
     pending.connection!.forget(pending);

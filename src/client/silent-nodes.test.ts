@@ -46,5 +46,20 @@ test.each([
   const { world, cluster, client } = await connected(3, 1);
   for (const node of cluster.nodes) node.costsMs.set(kind, 500);
   await world.until<unknown>(send(client));
-  expect(cluster.nodes.flatMap((node) => kinds(node, kind))).toHaveLength(3);
+  expect(cluster.nodes.flatMap((node) => kinds(node, kind))).toHaveLength(2);
+});
+
+test("a request for any node leaves each node that stays silent", async () => {
+  const { world, cluster, client } = await connected(5, 1, { silenceMs: 30_000 });
+  let paused = 0;
+  for (const node of cluster.nodes) {
+    node.behave(({ kind }) => {
+      if (kind !== "listKeyspaces" || paused === 4) return "serve";
+      paused++;
+      node.behave(() => "ignore");
+      return "ignore";
+    });
+  }
+  await world.until(client.listKeyspaces());
+  expect(paused).toBe(4);
 });
