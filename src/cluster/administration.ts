@@ -237,7 +237,12 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {
       answerLocally: (request) => {
-        if (hasUsedToken(membership, request)) return undefined;
+        if (hasUsedToken(membership, request)) {
+          // A leader of an earlier release would not refuse it. But only the node that authenticated the
+          // token can tell it from one that it has not learned yet.
+          const isForLeader = request.forwarded || membership.joined(request) !== undefined;
+          return isForLeader ? undefined : errorResponse("DENIED", USED_TOKEN);
+        }
         const admission = membership.admission(request);
         const isFinal = "error" in admission && FINAL_REFUSALS.has(admission.error);
         return isFinal ? errorResponse(admission.error, admission.message) : undefined;

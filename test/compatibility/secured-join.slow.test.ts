@@ -2,11 +2,20 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { nodeId } from "../../protocol/ids.ts";
 import { requirementsText } from "../../src/cli/views/requirements.ts";
+import { Client } from "../../src/client/cluster-client.ts";
+import { JOINING_USER } from "../../src/cluster/access/access-control.ts";
+import { bunTransport } from "../../src/env/bun-transport.ts";
+import type { Transport } from "../../src/env/env.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { systemRandom } from "../../src/env/system-random.ts";
 import { TestCertificates } from "../support/certificates.ts";
 import { cli } from "../support/cli.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { freePorts } from "../support/free-port.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { releasedNodes } from "./released-nodes.ts";
@@ -49,4 +58,54 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
     },
     90_000,
   );
+
+  test("today's node refuses a used token, which the leader would let move a member", async () => {
+    const cluster = await TestCluster.prepare({ nodes: 1, shards: 1 });
+    try {
+      const fileWith = (name: string, text: string): string => {
+        const file = join(cluster.node("n1").dataDirectory, "..", name);
+        writeFileSync(file, text);
+        return file;
+      };
+      const secret = ["--cluster-secret-file", fileWith("secret", "5eed".repeat(16))];
+      await cluster.withFlags("n1", ...secret).start(main);
+      const admin = await cluster.connect();
+      await eventually("admin exists", 20_000, () => admin.setUser("admin", ["on", ">pw"]).then(() => true));
+      const n2 = cluster.joiner(
+        "n2",
+        "--join-token-file",
+        fileWith("token", await admin.createToken()),
+        ...secret,
+      );
+      await n2.start();
+      await eventually("n2 is ready", 20_000, () => n2.lines.some((line) => line.startsWith("ready")));
+
+      const direct = bunTransport();
+      const transport: Transport = {
+        ...direct,
+        connect: (host, _, handler) => direct.connect(host, n2.port, handler),
+      };
+      const env = { clock: systemClock(), random: systemRandom(), transport };
+      const options = { addresses: [n2.address], user: JOINING_USER, password: await admin.createToken() };
+      const client = await eventually("n2 knows the token", 20_000, () => Client.open(options, env), 2000);
+      try {
+        const node = { node: nodeId("n3"), incarnation: "3".repeat(16), labels: {}, program: THIS_PROGRAM };
+        const [first, second] = freePorts(2).map((port) => `127.0.0.1:${port}`);
+        await client.join({ ...node, address: first! });
+        await eventually(
+          "n2 knows n3",
+          20_000,
+          async () => (await client.status({ scope: "cluster" })).nodes.length === 3,
+        );
+        await client.join({ ...node, address: first! });
+        await expect(client.join({ ...node, address: second! })).rejects.toThrow(
+          "the token was used already",
+        );
+      } finally {
+        client.close();
+      }
+    } finally {
+      await cluster.close();
+    }
+  }, 90_000);
 });
