@@ -77,6 +77,7 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
     differences: [
       "These commands cover the subscribers on all nodes. With `--redirect moved`, they cover only " +
         "the node that you are connected to.",
+      "Nodes that are unreachable or overloaded are left out, without an error.",
       "In a script, these commands count only the subscribers on the node that runs the script.",
     ],
     subcommands: [
