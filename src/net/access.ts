@@ -20,12 +20,14 @@ export const UNKNOWN_USERS = errorResponse(
 
 /**
  * The user that a connection acts for from now on, or why there is none. `busy`: too many attempts failed or
- * wait; nothing was checked.
+ * wait; nothing was checked. `stale`: this node does not know the join token, but may have missed its
+ * creation.
  */
 export type Login =
   | { readonly kind: "done"; readonly user: string }
   | { readonly kind: "wrong" }
-  | { readonly kind: "busy" };
+  | { readonly kind: "busy" }
+  | { readonly kind: "stale" };
 
 /** A refused attempt, as ACL LOG and the audit log have it. */
 export interface Denial {

@@ -28,7 +28,6 @@ import { EntrySpacing } from "../replica/entry-spacing.ts";
 import { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../replica/feed/feed-sizes.ts";
 import { leaderAgeMs } from "../replica/feed/leader-age.ts";
-import { SETTINGS_AGE_MS_MAX } from "../replica/limits/group-limits.ts";
 import { LogStore } from "../replica/log/log-store.ts";
 import { PauseDetector } from "../replica/read/pause-detector.ts";
 import { ReplicaHost } from "../replica/replica-host.ts";
@@ -205,7 +204,7 @@ export async function buildComponents(
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     limits: {
       limits: () => keyspaces.limits,
-      areCurrent: () => host.systemReplica.dataAgeMs(env.clock.nowMs()) < SETTINGS_AGE_MS_MAX,
+      areCurrent: () => services.isMetadataCurrent,
       features: featuresAt(() => membership.metadata.featureLevel.level),
       random: env.random,
       refused: (keyspace) => keyspaceMeter.refused(keyspace),

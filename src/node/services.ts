@@ -28,6 +28,8 @@ import type { NodeOptions } from "./node-options.ts";
 import { PeerEvents, STARTING } from "./peer-events.ts";
 import { spreadOptions } from "./spread-options.ts";
 
+const METADATA_AGE_MS_MAX = 2000;
+
 /**
  * The services of a node that exist before it opens its data directory: the server, access control, peers and
  * gossip.
@@ -177,6 +179,7 @@ export class Services {
       expectsUsers: config.joinToken !== undefined,
       ownHosts: [config.host, parseAddress(addressOf(config))?.host ?? config.host],
       nameOf,
+      isMetadataCurrent: () => this.isMetadataCurrent,
     });
     this.server = createServer({
       features: featuresAt(() => this.components?.membership.metadata.featureLevel.level ?? 1),
@@ -207,6 +210,12 @@ export class Services {
   /** Whether this node can prove its identity to other nodes. */
   get hasProof(): boolean {
     return this.env.transport.certificate !== undefined || this.options.secrets !== undefined;
+  }
+
+  /** Whether this node has applied everything that the system group had committed a short time ago. */
+  get isMetadataCurrent(): boolean {
+    const ageMs = this.components?.host.systemReplica.dataAgeMs(this.env.clock.nowMs());
+    return ageMs !== undefined && ageMs < METADATA_AGE_MS_MAX;
   }
 
   get accessStatus(): AccessStatus {

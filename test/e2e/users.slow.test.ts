@@ -10,7 +10,9 @@ import { systemClock } from "../../src/env/system-clock.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import type { NodeProcess } from "../support/node-process.ts";
 import { MemoryLog } from "../support/server/memory-log.ts";
 
 /** What a node that joins `cluster` with this token says when it is refused; empty if it serves. */
@@ -76,26 +78,33 @@ test("nodes join a cluster with users only with a token, and each client authent
   });
 }, 90_000);
 
+/** Restarts the nodes with a secret, creates a user, and returns a client. */
+async function addUser(cluster: TestCluster) {
+  const secretFile = join(cluster.node("n1").dataDirectory, "..", "secret");
+  writeFileSync(secretFile, "5eed".repeat(16));
+  for (const { id } of cluster.nodes) {
+    await cluster.node(id).kill("SIGTERM");
+    const node = cluster.withFlags(id, "--cluster-secret-file", secretFile);
+    await node.start();
+    await cluster.untilCaughtUp(node);
+  }
+  const client = await cluster.connect();
+  await client.setUser("admin", ["on", ">pw1", "+@all"]);
+  return client;
+}
+
+/** Asks `seed` to admit the node `id`, which does not run. Retries for as long as `seed` runs. */
+function requestJoin(seed: NodeProcess, token: string, id: string, port: number, log = new MemoryLog()) {
+  const env = { clock: systemClock(), random: systemRandom(), transport: bunTransport(), log };
+  const node = { node: nodeId(id), incarnation: id.slice(1).repeat(16), address: `127.0.0.1:${port}` };
+  const request = { ...node, labels: {}, program: THIS_PROGRAM };
+  return joinCluster(env, [seed.address], request, () => !seed.isRunning, { token, hasProof: true });
+}
+
 test("a node that missed the reply to its join repeats it with the used token, which admits no other node", async () => {
   await withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
-    const secretFile = join(cluster.node("n1").dataDirectory, "..", "secret");
-    writeFileSync(secretFile, "5eed".repeat(16));
-    await cluster.node("n1").kill("SIGTERM");
-    await cluster.withFlags("n1", "--cluster-secret-file", secretFile).start();
-    const client = await cluster.connect();
-    await client.setUser("admin", ["on", ">pw1", "+@all"]);
-    const credentials = { token: await client.createToken(), hasProof: true };
-    const env = {
-      clock: systemClock(),
-      random: systemRandom(),
-      transport: bunTransport(),
-      log: new MemoryLog(),
-    };
-    const joinAs = (id: string, port: number) => {
-      const node = { node: nodeId(id), incarnation: id.slice(1).repeat(16), address: `127.0.0.1:${port}` };
-      const request = { ...node, labels: {}, program: THIS_PROGRAM };
-      return joinCluster(env, [cluster.node("n1").address], request, () => false, credentials);
-    };
+    const token = await (await addUser(cluster)).createToken();
+    const joinAs = (id: string, port: number) => requestJoin(cluster.node("n1"), token, id, port);
     const [first, second] = freePorts(2);
     const { nodes } = (await joinAs("n2", first!))!;
     expect(nodes.map(({ id }) => id)).toEqual([nodeId("n1"), nodeId("n2")]);
@@ -104,5 +113,28 @@ test("a node that missed the reply to its join repeats it with the used token, w
     // Nor does it change the address of a member, or reveal its incarnation.
     await expect(joinAs("n2", second!)).rejects.toThrow("the token was used already");
     await expect(joinAs("n1", second!)).rejects.toThrow("the token was used already");
+  });
+}, 90_000);
+
+test("a member with outdated metadata does not reject a token that it may have missed", async () => {
+  await withCluster({ nodes: 3, shards: 1 }, async (cluster) => {
+    const client = await addUser(cluster);
+    const [n1, n2, n3] = [cluster.node("n1"), cluster.node("n2"), cluster.node("n3")];
+    await eventually("n3 has saved the user", 30_000, () =>
+      readFileSync(join(n3.dataDirectory, "identity.json"), "utf8").includes('"admin"'),
+    );
+    await n3.kill("SIGTERM");
+    const token = await client.createToken();
+    await Promise.all([n1.kill("SIGKILL"), n2.kill("SIGKILL")]);
+    await n3.start();
+
+    const [first, second] = freePorts(2);
+    const log = new MemoryLog();
+    const joined = requestJoin(n3, token, "n4", first!, log);
+    await Promise.race([joined, eventually("the first attempt has failed", 30_000, () => log.lines[0])]);
+    expect(log.lines[0]).toContain("cannot check the join token");
+    await n1.start();
+    expect((await joined)!.nodes.map(({ id }) => id)).toContain(nodeId("n4"));
+    await expect(requestJoin(n3, "wrong", "n5", second!)).rejects.toThrow("token create");
   });
 }, 90_000);

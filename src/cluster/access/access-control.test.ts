@@ -27,6 +27,7 @@ function start({ requiresAuth = false, rules = [] as readonly (readonly [string,
     requiresAuth,
     ownHosts: ["10.0.0.1"],
     nameOf: () => "",
+    isMetadataCurrent: () => true,
     passwords: new PasswordChecks(hashing),
   });
   const users = rules.reduce<ReturnType<typeof afterChange>>(

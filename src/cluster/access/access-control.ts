@@ -46,6 +46,7 @@ export interface AccessControlDependencies {
    */
   readonly ownHosts: readonly string[];
   readonly nameOf: (keyspace: KeyspaceId) => string;
+  readonly isMetadataCurrent: () => boolean;
   readonly audit: Audit;
   readonly passwords?: PasswordChecks;
 }
@@ -197,6 +198,9 @@ export class AccessControl implements Access {
     if (!this.areUsersKnown) return { kind: "busy" };
     const password = new Uint8Array(borrowed);
     const isJoining = name === JOINING_USER;
+    // A rejection makes the joining node exit, so only a node with a current list of tokens may reject one.
+    if (isJoining && !this.joinTokens.accepts(password) && !this.#deps.isMetadataCurrent())
+      return { kind: "stale" };
     const isRight = await this.#failedLogins.attempt(hostOf(remote), name, async () =>
       isJoining ? this.joinTokens.accepts(password) : await this.#isPassword(name, password),
     );

@@ -311,7 +311,7 @@ function faultOfBootstrap(
   return undefined;
 }
 
-export const USED_TOKEN = "the token was used already; create another one";
+export const USED_TOKEN = "the token was used already";
 
 function faultOfAdmission(
   { nodes, incarnations, tokens }: ClusterMetadata,

@@ -22,9 +22,6 @@ import type { GroupData } from "../state/group-data.ts";
 import { keyspaceAt } from "../state/keyspace-shards.ts";
 import { LimitedKeyspace } from "./limited-keyspace.ts";
 
-/** A leader evicts only while its copy of the cluster metadata is younger than this. */
-export const SETTINGS_AGE_MS_MAX = 2000;
-
 export interface LimitSettings {
   /** The size limits. The map is replaced when a limit changes, so it can be compared by identity. */
   readonly limits: () => SizeLimits;

@@ -64,6 +64,10 @@ const NO_USERS = errorResponse(
 );
 const WRONG = errorResponse("UNAUTHENTICATED", "there is no such user, or the password is wrong");
 const LATER = errorResponse("OVERLOADED", "too many attempts to authenticate; try again later");
+const STALE_TOKENS = errorResponse(
+  "UNAVAILABLE",
+  "this node cannot check the join token until it has caught up with the leader of the system group; try again",
+);
 
 /**
  * The maximum number of `changes` requests in flight on a connection. It is high, because a client that
@@ -372,9 +376,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   async #authenticate({ user, password }: Authenticate): Promise<ClientResponse> {
     const { areUsersKnown } = this.#parts.access;
     const result = await this.#identity.logIn(user, password);
-    if (result !== "done" && !areUsersKnown) {
+    if (result === "stale" || (result !== "done" && !areUsersKnown)) {
       this.connection.quit();
-      return UNKNOWN_USERS;
+      return areUsersKnown ? STALE_TOKENS : UNKNOWN_USERS;
     }
     if (result !== "done") {
       const client = this.connection.remote;
