@@ -50,6 +50,7 @@ const ROWS: readonly CollectionRow[] = [
     summary: "Creates an empty Bloom filter with an error rate and a capacity.",
     differences: [
       "The filter takes space only as items are added, so a size limit may refuse a later `BF.ADD`.",
+      "A key may be named `NONSCALING` or `EXPANSION`. Redis 8.8 also takes such a key for the option.",
     ],
     syntax: "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
     execute: (transaction, args, reply, environment) => {
