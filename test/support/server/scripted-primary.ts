@@ -8,14 +8,17 @@ import { freePorts } from "../free-port.ts";
 
 const REPLICATION_ID = "7".repeat(40);
 
-/** Sends each replica the snapshot, and then the commands. Without `settings`, it denies CONFIG GET. */
+/**
+ * Sends each new replica the snapshot, and then the commands. CONFIG GET returns the current content of
+ * `settings`, and is denied without them.
+ */
 export function scriptedPrimary(
   snapshot: Uint8Array,
   commands: readonly (readonly CommandArgument[])[],
   settings?: Readonly<Record<string, string>>,
 ): Disposable & { readonly url: string } {
   const stream = Buffer.concat(commands.map(array));
-  const config =
+  const config = () =>
     settings === undefined ? "-NOPERM no permission\r\n" : array(Object.entries(settings).flat());
   const info = `redis_version:8.8.0\r\nmaster_replid:${REPLICATION_ID}\r\nmaster_repl_offset:${stream.length}\r\n`;
   const start = Buffer.from(`+FULLRESYNC ${REPLICATION_ID} 0\r\n$${snapshot.length}\r\n`);
@@ -25,9 +28,11 @@ export function scriptedPrimary(
     socket.on("data", (bytes: Buffer) => {
       reader.push(bytes);
       for (let args = reader.next(); args !== undefined; args = reader.next()) {
-        const [name, option] = args.map((word) => fromUtf8(word));
-        if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));
-        else if (name === "CONFIG") socket.write(config);
+        const [name, option, offset] = args.map((word) => fromUtf8(word));
+        if (name === "PSYNC" && option === REPLICATION_ID)
+          socket.write(Buffer.concat([Buffer.from("+CONTINUE\r\n"), stream.subarray(Number(offset) - 1)]));
+        else if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));
+        else if (name === "CONFIG") socket.write(config());
         else if (option !== "ACK") socket.write(name === "INFO" ? bulk(info) : "+OK\r\n");
       }
     });

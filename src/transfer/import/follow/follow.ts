@@ -22,6 +22,7 @@ import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
 import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
+import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
 import type { FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica } from "./replica.ts";
@@ -42,7 +43,7 @@ export interface FollowResult {
   /** The keys of the snapshots and the writes of the streams that this run has applied. */
   keys: number;
   writes: number;
-  /** Whether this run has warned of keys whose changes the source may not have propagated. */
+  /** Whether this run has warned of changes that the source may not have propagated. */
   mayDiffer: boolean;
 }
 
@@ -255,7 +256,13 @@ class Run {
       offset: firstOffset,
       database: streamDatabaseOf(files[primary]!),
     }));
-    const state = { copy: job.env.random.below(2 ** 32), layout: source.layout, savedMs: 0, positions };
+    const state = {
+      copy: job.env.random.below(2 ** 32),
+      layout: source.layout,
+      savedMs: 0,
+      filterDefaults: encodeFilterDefaults(source.filterDefaults),
+      positions,
+    };
     target.isReadOnly ||= this.#options.isReadOnly;
     await target.begin({ ...state, phase: "loading" });
     this.#result.keys = 0;
@@ -297,12 +304,24 @@ class Run {
       await follower.catchUp();
       if (!(await follower.isSourceQuiet()))
         throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
+      const haveDefaultsChanged = await this.#haveFilterDefaultsChanged(source);
+      if (haveDefaultsChanged) job.warn(CHANGED_DEFAULTS);
+      this.#result.mayDiffer = applier.mayDiffer || haveDefaultsChanged;
     } catch (cause) {
       if (!isUnreachable(cause)) throw cause;
       const advice = "Run the command again, or keep the copy as it is with --detach";
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
-    this.#result.mayDiffer = applier.mayDiffer;
+  }
+
+  /** Compares the settings at the start of the copy, at the start of this run, and on each primary now. */
+  async #haveFilterDefaultsChanged(source: Source): Promise<boolean> {
+    const current = await Promise.all(
+      source.primaries.map((_, primary) => source.currentFilterDefaults(primary)),
+    );
+    const used = encodeFilterDefaults(source.filterDefaults);
+    const first = this.#target.state!.filterDefaults ?? used;
+    return used !== first || current.some((defaults) => encodeFilterDefaults(defaults) !== used);
   }
 }

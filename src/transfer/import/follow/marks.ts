@@ -16,6 +16,8 @@ export interface CopyState {
   readonly savedMs: number;
   /** The ids of the databases that the copy uses, except database 0. Missing from marks of version 0.4.0. */
   readonly keyspaces?: readonly number[];
+  /** The result of `encodeFilterDefaults` when the copy began. Missing from marks before version 0.6.0. */
+  readonly filterDefaults?: string;
   /** By primary: all writes before this position are applied. */
   readonly positions: readonly Position[];
 }

@@ -76,6 +76,11 @@ export class Source {
     return await factsOf(link);
   }
 
+  async currentFilterDefaults(primary: number): Promise<FilterDefaults> {
+    using link = await this.connect(primary);
+    return await filterDefaultsOf(link);
+  }
+
   /** Asks the first node that answers, and learns of failovers. Throws `JobError` if none does. */
   async haveSlotsMoved(): Promise<boolean> {
     if (!this.isCluster) return false;
