@@ -9,6 +9,7 @@ import { ClusterGossip, gossipOptions } from "../cluster/cluster-gossip.ts";
 import { type LastStart, lastStartOf, randomId } from "../cluster/membership/identity.ts";
 import { PeerDirectory } from "../cluster/membership/peer-directory.ts";
 import { nodeLoad } from "../cluster/status/node-status.ts";
+import { METADATA_AGE_MS_MAX } from "../cluster/system/cluster-metadata.ts";
 import { waitingText } from "../cluster/waiting.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env } from "../env/env.ts";
@@ -27,8 +28,6 @@ import { Enforcement } from "./enforcement.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PeerEvents, STARTING } from "./peer-events.ts";
 import { spreadOptions } from "./spread-options.ts";
-
-const METADATA_AGE_MS_MAX = 2000;
 
 /**
  * The services of a node that exist before it opens its data directory: the server, access control, peers and

@@ -105,3 +105,10 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   );
   expect(await operator.getText("other")).toBe("1");
 }
+
+test("a node with a certificate joins a cluster that has no TLS", async () => {
+  await withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+    await cluster.joiner("n2", ...tlsFlags(certificates, "n2")).start();
+    expect((await cluster.status()).nodes.map(({ id }): string => id)).toEqual(["n1", "n2"]);
+  });
+}, 90_000);

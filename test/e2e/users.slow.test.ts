@@ -1,6 +1,7 @@
 /** A cluster with users and without TLS: its nodes prove their identity with a secret. */
-import { expect, test } from "bun:test";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { nodeId } from "../../protocol/ids.ts";
@@ -14,6 +15,11 @@ import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { MemoryLog } from "../support/server/memory-log.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "flotilla-users-"));
+const SECRET_FLAGS = ["--cluster-secret-file", join(directory, "secret")];
+writeFileSync(join(directory, "secret"), "5eed".repeat(16));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** What a node that joins `cluster` with this token says when it is refused; empty if it serves. */
 async function attemptToJoin(
@@ -78,18 +84,15 @@ test("nodes join a cluster with users only with a token, and each client authent
   });
 }, 90_000);
 
-/** Restarts the nodes with a secret, creates a user, and returns a client. */
+/** Creates a user, and returns a client of n1 once every node has saved that user. */
 async function addUser(cluster: TestCluster) {
-  const secretFile = join(cluster.node("n1").dataDirectory, "..", "secret");
-  writeFileSync(secretFile, "5eed".repeat(16));
-  for (const { id } of cluster.nodes) {
-    await cluster.node(id).kill("SIGTERM");
-    const node = cluster.withFlags(id, "--cluster-secret-file", secretFile);
-    await node.start();
-    await cluster.untilCaughtUp(node);
-  }
-  const client = await cluster.connect();
+  const client = await cluster.connect({ addresses: [cluster.node("n1").address] });
   await client.setUser("admin", ["on", ">pw1", "+@all"]);
+  await eventually("every node has saved the user", 30_000, () =>
+    cluster.nodes.every(({ dataDirectory }) =>
+      readFileSync(join(dataDirectory, "identity.json"), "utf8").includes('"admin"'),
+    ),
+  );
   return client;
 }
 
@@ -102,7 +105,7 @@ function requestJoin(seed: NodeProcess, token: string, id: string, port: number,
 }
 
 test("a node that missed the reply to its join repeats it with the used token, which admits no other node", async () => {
-  await withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+  await withCluster({ nodes: 1, shards: 1, flags: SECRET_FLAGS }, async (cluster) => {
     const token = await (await addUser(cluster)).createToken();
     const joinAs = (id: string, port: number) => requestJoin(cluster.node("n1"), token, id, port);
     const [first, second] = freePorts(2);
@@ -116,25 +119,35 @@ test("a node that missed the reply to its join repeats it with the used token, w
   });
 }, 90_000);
 
-test("a member with outdated metadata does not reject a token that it may have missed", async () => {
-  await withCluster({ nodes: 3, shards: 1 }, async (cluster) => {
+/** Asks `seed` for a join that has to wait until `repair` has let `seed` catch up. */
+async function expectDelayedJoin(seed: NodeProcess, token: string, repair: () => unknown): Promise<void> {
+  const log = new MemoryLog();
+  const joined = requestJoin(seed, token, "n4", freePorts(1)[0]!, log);
+  const isWaiting = () => log.lines.some((line) => line.includes("cannot check the join token"));
+  await Promise.race([joined, eventually("the seed says that it is behind", 30_000, isWaiting)]);
+  await repair();
+  expect((await joined)!.nodes.map(({ id }) => id)).toContain(nodeId("n4"));
+}
+
+test("a token stays usable at a member that was down when the token was created", async () => {
+  await withCluster({ nodes: 3, shards: 1, flags: SECRET_FLAGS }, async (cluster) => {
     const client = await addUser(cluster);
     const [n1, n2, n3] = [cluster.node("n1"), cluster.node("n2"), cluster.node("n3")];
-    await eventually("n3 has saved the user", 30_000, () =>
-      readFileSync(join(n3.dataDirectory, "identity.json"), "utf8").includes('"admin"'),
-    );
     await n3.kill("SIGTERM");
     const token = await client.createToken();
     await Promise.all([n1.kill("SIGKILL"), n2.kill("SIGKILL")]);
     await n3.start();
+    await expectDelayedJoin(n3, token, () => n1.start());
+    await expect(requestJoin(n3, "wrong", "n5", freePorts(1)[0]!)).rejects.toThrow("token create");
+  });
+}, 90_000);
 
-    const [first, second] = freePorts(2);
-    const log = new MemoryLog();
-    const joined = requestJoin(n3, token, "n4", first!, log);
-    await Promise.race([joined, eventually("the first attempt has failed", 30_000, () => log.lines[0])]);
-    expect(log.lines[0]).toContain("cannot check the join token");
-    await n1.start();
-    expect((await joined)!.nodes.map(({ id }) => id)).toContain(nodeId("n4"));
-    await expect(requestJoin(n3, "wrong", "n5", second!)).rejects.toThrow("token create");
+test("a token stays usable at a member that was cut off just before the token was created", async () => {
+  await withCluster({ nodes: 3, shards: 1, proxies: "links", flags: SECRET_FLAGS }, async (cluster) => {
+    const client = await addUser(cluster);
+    const [systemGroup] = (await client.status({ scope: "node" })).shards;
+    const follower = cluster.node(systemGroup!.leader === "n3" ? "n2" : "n3");
+    cluster.isolate(follower, "stall");
+    await expectDelayedJoin(follower, await client.createToken(), () => cluster.rejoin(follower));
   });
 }, 90_000);

@@ -4,17 +4,22 @@ import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.t
 import { REQUIREMENTS, type Requirement } from "../../../protocol/requirements.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import type { Env, Transport } from "../../env/env.ts";
+import { ConnectError, type ConnectionHandler, type Env, type Transport } from "../../env/env.ts";
 import { UNPROVEN_CAUSE, UNPROVEN_REMEDY } from "../../health/unproven-nodes.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { ONLY_TLS } from "../../net/handshake.ts";
 import { StartError } from "../../settings/start-error.ts";
 import { JOINING_USER } from "../access/access-control.ts";
-import type { NodeFact } from "../system/cluster-metadata.ts";
+import { METADATA_AGE_MS_MAX, type NodeFact } from "../system/cluster-metadata.ts";
 import type { SavedMetadata } from "./membership.ts";
 
 const ATTEMPT_MS = 3_000;
 const PAUSE_MS = 250;
+/**
+ * A member may reject a token that is newer than its metadata. After this time, the member has either learned
+ * the token, or knows that it is behind.
+ */
+const REJECTED_TOKEN_PAUSE_MS = METADATA_AGE_MS_MAX + 1000;
 
 /** Another attempt would get the same error. */
 const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
@@ -46,32 +51,41 @@ export async function joinCluster(
 ): Promise<JoinedCluster | undefined> {
   const hasCertificate = env.transport.certificate !== undefined;
   let logged = "";
-  // The token should not be seen on its way. Nodes without a certificate take no TLS, so the next attempt is
-  // as the transport was told.
+  let wasTokenRejected = false;
+  // The token should not be seen on its way. But nodes without a certificate take no TLS, so the attempt
+  // after a failed handshake is as the transport was told.
   let isEncrypted = hasCertificate;
   while (!isOver()) {
+    const handshakes = { succeeded: 0, failed: 0 };
+    let pauseMs = PAUSE_MS;
     try {
       const { clock, log, random, transport } = env;
-      const used = isEncrypted ? encrypting(transport) : transport;
+      const used = isEncrypted ? encrypting(transport, handshakes) : transport;
       return await ask({ clock, log, random, transport: used }, seeds, node, credentials);
     } catch (error) {
       if (!(error instanceof FlotillaError)) throw error;
       const isTlsMissing = hasCertificate && !isEncrypted && error.code === "UNAUTHENTICATED";
-      isEncrypted = hasCertificate && !isEncrypted;
-      if (FINAL.has(error.code) && !isTlsMissing) {
+      isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
+      const isTokenRejected =
+        credentials.token !== undefined &&
+        error.code === "UNAUTHENTICATED" &&
+        !error.message.includes(ONLY_TLS);
+      if (isTokenRejected && !wasTokenRejected) pauseMs = REJECTED_TOKEN_PAUSE_MS;
+      else if (FINAL.has(error.code) && !isTlsMissing) {
         const isRemoved = error.code === "REMOVED";
         throw new StartError(`${node.node} can't join the cluster: ${error.message}${adviceOn(error)}`, {
           cause: error,
           isRemoved,
         });
       }
+      wasTokenRejected = isTokenRejected;
       // Each reason is logged once, not at each attempt.
       if (error.message !== logged) {
         env.log.warn("cannot join the cluster yet; trying again", { reason: error.message });
       }
       logged = error.message;
     }
-    await new Promise<void>((resolve) => env.clock.timer(PAUSE_MS, resolve));
+    await new Promise<void>((resolve) => env.clock.timer(pauseMs, resolve));
   }
   return undefined;
 }
@@ -84,8 +98,25 @@ function adviceOn({ code, message }: FlotillaError): string {
   return "; make a token with the command token create, and start this node with --join-token-file";
 }
 
-function encrypting(transport: Transport): Transport {
-  return { ...transport, connect: (host, port, handler) => transport.connect(host, port, handler, true) };
+/** Connects with TLS, and counts the results of the handshakes. */
+function encrypting(transport: Transport, handshakes: { succeeded: number; failed: number }): Transport {
+  const counting = (handler: ConnectionHandler): ConnectionHandler => ({
+    opened: (connection) => {
+      handshakes.succeeded++;
+      handler.opened(connection);
+    },
+    received: handler.received.bind(handler),
+    ...(handler.drained && { drained: handler.drained.bind(handler) }),
+    ...(handler.ended && { ended: handler.ended.bind(handler) }),
+    closed: (connection, error) => {
+      if (error instanceof ConnectError && error.code === "EPROTO") handshakes.failed++;
+      handler.closed(connection, error);
+    },
+  });
+  return {
+    ...transport,
+    connect: (host, port, handler) => transport.connect(host, port, counting(handler), true),
+  };
 }
 
 /** Asks the nodes at `addresses` once for the topology. Resolves with `undefined` if none answers. */

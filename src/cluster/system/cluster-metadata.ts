@@ -230,6 +230,8 @@ export interface ReplicaChange {
 
 /** The maximum number of node names that a cluster ever uses, including those of removed nodes. */
 export const NAMES_MAX = 8192;
+/** A node's copy of the metadata counts as current while it is younger than this. */
+export const METADATA_AGE_MS_MAX = 2000;
 const ADDRESS_CHARACTERS_MAX = 262;
 
 /** Why a command is invalid, or `undefined`. Outdated parts of a command are ignored, and no fault. */
