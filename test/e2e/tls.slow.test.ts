@@ -106,9 +106,21 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   expect(await operator.getText("other")).toBe("1");
 }
 
-test("a node with a certificate joins a cluster that has no TLS", async () => {
-  await withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
-    await cluster.joiner("n2", ...tlsFlags(certificates, "n2")).start();
-    expect((await cluster.status()).nodes.map(({ id }): string => id)).toEqual(["n1", "n2"]);
+test("a node with a certificate joins a cluster that has no TLS, unless its token is wrong", async () => {
+  const secretFile = join(certificates.directory, "secret");
+  writeFileSync(secretFile, "5eed".repeat(16));
+  const flags = ["--cluster-secret-file", secretFile];
+  await withCluster({ nodes: 1, shards: 1, flags }, async (cluster) => {
+    const client = await cluster.connect();
+    await client.setUser("admin", ["on", ">secret", "+@all"]);
+    const start = (id: string, token: string) => {
+      const file = join(certificates.directory, `${id}.token`);
+      writeFileSync(file, token);
+      return cluster.joiner(id, "--join-token-file", file, ...flags, ...tlsFlags(certificates, id)).start();
+    };
+    // This comes first, because n2 would be a seed with TLS.
+    await expect(start("n3", "wrong")).rejects.toThrow("token create");
+    await start("n2", await client.createToken());
+    expect((await client.status()).nodes.map(({ id }): string => id)).toEqual(["n1", "n2"]);
   });
 }, 90_000);

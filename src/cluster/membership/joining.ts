@@ -64,12 +64,11 @@ export async function joinCluster(
       return await ask({ clock, log, random, transport: used }, seeds, node, credentials);
     } catch (error) {
       if (!(error instanceof FlotillaError)) throw error;
-      const isTlsMissing = hasCertificate && !isEncrypted && error.code === "UNAUTHENTICATED";
-      isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
+      const isUnknown = error.code === "UNAUTHENTICATED";
       const isTokenRejected =
-        credentials.token !== undefined &&
-        error.code === "UNAUTHENTICATED" &&
-        !error.message.includes(ONLY_TLS);
+        isUnknown && credentials.token !== undefined && !error.message.includes(ONLY_TLS);
+      const isTlsMissing = isUnknown && !isTokenRejected && hasCertificate && !isEncrypted;
+      isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
       if (isTokenRejected && !wasTokenRejected) pauseMs = REJECTED_TOKEN_PAUSE_MS;
       else if (FINAL.has(error.code) && !isTlsMissing) {
         const isRemoved = error.code === "REMOVED";
@@ -78,7 +77,7 @@ export async function joinCluster(
           isRemoved,
         });
       }
-      wasTokenRejected = isTokenRejected;
+      wasTokenRejected ||= isTokenRejected;
       // Each reason is logged once, not at each attempt.
       if (error.message !== logged) {
         env.log.warn("cannot join the cluster yet; trying again", { reason: error.message });
